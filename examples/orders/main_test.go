@@ -28,7 +28,8 @@ func TestEachOrderHasOneInvoice(t *testing.T) {
 
 func TestKillsLoseAndDoubleNothing(t *testing.T) {
 	testutil.Slow(t)
-	if err := demonstrate(t.Context(), settings{minKills: 10, killInterval: time.Second, orderInterval: 10 * time.Millisecond}); err != nil {
+	s := settings{minKills: 10, killInterval: time.Second, orderInterval: 10 * time.Millisecond}
+	if err := demonstrate(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
 }

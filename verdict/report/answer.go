@@ -112,7 +112,8 @@ func newAnswer(p Page) answer {
 	if len(a.Causes)+len(a.Failures) == 0 {
 		a.Causes = append(rises, better...)
 	} else {
-		a.Causes, a.Notes = append(a.Causes, rises...), append(better, a.Notes...)
+		a.Causes = append(a.Causes, rises...)
+		a.Notes = append(better, a.Notes...)
 	}
 	a.setHeading(p, len(rises) > 0, len(better) > 0)
 	if len(a.Causes)+len(a.Failures) == 0 {
@@ -302,7 +303,8 @@ func redundantWork(run *verdict.Record) (all []finding) {
 	for _, f := range run.Findings {
 		i, ok := byReason[f.Reason()]
 		if !ok {
-			i, all = len(all), append(all, finding{Text: f.Reason()})
+			i = len(all)
+			all = append(all, finding{Text: f.Reason()})
 			byReason[f.Reason()] = i
 		}
 		line := fmt.Sprintf("%s: %s and %s for each message", f.At, verdict.FormatValue("bytes", f.Bytes), verdict.FormatValue(verdict.CPUTime, f.Seconds))

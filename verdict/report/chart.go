@@ -87,7 +87,8 @@ func newChart(run, before *verdict.Index, group []verdict.Series, title string) 
 			add(min(current[p], previous[p]), "")
 			add(current[p]-previous[p], added)
 			add(previous[p]-current[p], removed)
-			sum, change = sum+current[p], change+current[p]-previous[p]
+			sum = sum + current[p]
+			change = change + current[p] - previous[p]
 		}
 		if known {
 			s.Total, s.sum = formatCount(sum), sum
@@ -120,7 +121,9 @@ func countsOf(r *verdict.Index, series verdict.Series, metric string, where verd
 			sum += f.Count
 		}
 		if sum > most {
-			worst, most, nodes = counts, sum, nil
+			worst = counts
+			most = sum
+			nodes = nil
 			for _, n := range run.Nodes {
 				nodes = append(nodes, n.Name)
 			}

@@ -46,7 +46,8 @@ func newCosts(run, before *verdict.Index, group []verdict.Series) (costs []cost)
 			}
 		}
 		for _, metric := range distinct(seriesMetrics) {
-			metrics, seriesByMetric[metric] = append(metrics, metric), append(seriesByMetric[metric], series)
+			metrics = append(metrics, metric)
+			seriesByMetric[metric] = append(seriesByMetric[metric], series)
 		}
 	}
 	for _, metric := range distinct(metrics) {
@@ -153,7 +154,8 @@ type curveData struct {
 // mediansByPosition returns the values of a record with one series, by metric and position. If a metric has samples
 // for all runs combined (run number 0), it uses those. Otherwise it takes the median of the valid runs.
 func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
-	valid, hasCombined := map[int]bool{0: true}, make(map[string]bool)
+	valid := map[int]bool{0: true}
+	hasCombined := make(map[string]bool)
 	for _, run := range series.Runs {
 		valid[run.Number] = run.Unusable == ""
 	}
@@ -187,18 +189,22 @@ func newCurve(metric string, all []curveData) (curve, bool) {
 	top := 0.0
 	for _, series := range all {
 		for x, v := range series.valueAt {
-			positions, top = append(positions, x), max(top, v)
+			positions = append(positions, x)
+			top = max(top, v)
 		}
 	}
 	slices.Sort(positions)
-	if positions = slices.Compact(positions); len(positions) < 3 || top == 0 {
+	positions = slices.Compact(positions)
+	if len(positions) < 3 || top == 0 {
 		return curve{}, false
 	}
 	first, last := positions[0], positions[len(positions)-1]
 	c := curve{Title: metric + " over delivered messages", First: formatCount(first), Last: formatCount(last), metric: metric, maxValue: top}
 	toAxis := func(at float64) float64 { return at }
 	if metric != verdict.HeapBytes {
-		c.Title, c.First, c.Last = metric+" by percentile", "p"+c.First, "p"+c.Last
+		c.Title = metric + " by percentile"
+		c.First = "p" + c.First
+		c.Last = "p" + c.Last
 		// The scale is logarithmic, so that p90, p99 and p99.9 are equally far apart.
 		toAxis = func(at float64) float64 { return -math.Log10(1 - min(at, 99.999)/100) }
 	}

@@ -70,7 +70,8 @@ func newColumns[Run any](ours, published []Run, environment func(Run) inbox.Envi
 	}
 	for _, run := range all {
 		name := databaseName(environment(run))
-		if numbers[name]++; runsPerName[name] > 1 {
+		numbers[name]++
+		if runsPerName[name] > 1 {
 			name += fmt.Sprintf(" %d", numbers[name])
 		}
 		columns = append(columns, column[Run]{name, run})
@@ -111,7 +112,8 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	}
 	if len(r.Baseline) > 0 {
 		columns := newColumns(r.Baseline, published.Baseline, func(b inbox.Baseline) inbox.Environment { return b.Metadata.Environment })
-		subjects, v.Sections = append(subjects, "throughput"), append([]section{baselineWorkload(columns)}, baselineSections(columns)...)
+		subjects = append(subjects, "throughput")
+		v.Sections = append([]section{baselineWorkload(columns)}, baselineSections(columns)...)
 		for i, run := range r.Baseline {
 			add(baselineRun(columns[i]), run.Problems(), run.Limitations)
 			missed += len(run.MissedGoals())
@@ -122,11 +124,13 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	}
 	if len(r.Sustained) > 0 {
 		columns := newColumns(r.Sustained, published.Sustained, func(s inbox.Sustained) inbox.Environment { return s.Metadata.Environment })
-		subjects, v.Sections = append(subjects, "overload and retention"), slices.Concat(v.Sections, []section{sustainedWorkload(columns)}, sustainedSections(columns))
+		subjects = append(subjects, "overload and retention")
+		v.Sections = slices.Concat(v.Sections, []section{sustainedWorkload(columns)}, sustainedSections(columns))
 		for i, run := range r.Sustained {
 			add(sustainedRun(columns[i]), run.Problems(), run.Limitations)
 			for _, l := range run.Scenarios {
-				messages, retried = messages+l.Accepted, retried+l.Retried
+				messages = messages + l.Accepted
+				retried = retried + l.Retried
 			}
 		}
 	}
@@ -311,7 +315,9 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 			{"missing / duplicated effects", func(l load) string { return formatInts(l.Missing, l.Duplicated) }},
 			{"injected failures, retried", func(l load) string { return formatInt(l.Retried) }},
 			{"accepted messages/s", func(l load) string { return verdict.FormatValue("", l.Accept.RequestsPerSecond) }},
-			{"accept p50 / p95 / p99", func(l load) string { return formatPercentiles(l.Accept.LatencyMs, "p50", "p95", "p99") }},
+			{"accept p50 / p95 / p99", func(l load) string {
+				return formatPercentiles(l.Accept.LatencyMs, "p50", "p95", "p99")
+			}},
 			{"pool wait p95 / p99", func(l load) string { return formatPercentiles(l.PoolWaitMs, "p95", "p99") }},
 			{"seconds with a pool queue", func(l load) string { return formatOptionalInt(l.Peaks.PoolQueueSeconds) }},
 			{"peak pool queue", func(l load) string { return formatOptionalInt(l.Peaks.PoolQueue) }},
@@ -325,7 +331,8 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 		})}
 		sections = append(sections, s)
 	}
-	if roundRobin, oldestFirst := scenario(inbox.Burst), scenario(inbox.BurstInOrder); roundRobin != nil && oldestFirst != nil {
+	roundRobin, oldestFirst := scenario(inbox.Burst), scenario(inbox.BurstInOrder)
+	if roundRobin != nil && oldestFirst != nil {
 		coldP95 := func(l load) float64 { return percentile(l.Cold.CompletionMs, "p95") / 1000 }
 		c := cost{Metric: "completion time of the cold tenant, p95", Hint: "lower is better"}
 		for _, run := range roundRobin {
@@ -424,7 +431,8 @@ func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Samp
 	}
 	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", longest), metric: title, maxValue: top}
 	for i, run := range runs {
-		line, most := curveLine{Name: run.Name, Number: i}, 0.0
+		line := curveLine{Name: run.Name, Number: i}
+		most := 0.0
 		for _, s := range run.Of.Samples {
 			if v := value(s); !math.IsNaN(v) && top*longest > 0 {
 				line.Points = append(line.Points, plotter.XY{X: 100 * s.Second / longest, Y: 100 * v / top})

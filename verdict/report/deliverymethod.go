@@ -59,7 +59,8 @@ func baselineRun(c column[inbox.Baseline]) deliveryRun {
 }
 
 func sustainedRun(c column[inbox.Sustained]) deliveryRun {
-	seconds, m := 0.0, c.Of.Metadata
+	seconds := 0.0
+	m := c.Of.Metadata
 	if len(c.Of.Scenarios) > 0 {
 		seconds = c.Of.Scenarios[0].Accept.ElapsedMs / 1000
 	}

@@ -37,7 +37,8 @@ func codeSpan(text string) string {
 
 // block adds text that is Markdown already.
 func (d *document) block(markdown string) {
-	if markdown = strings.Trim(markdown, "\n"); markdown != "" {
+	markdown = strings.Trim(markdown, "\n")
+	if markdown != "" {
 		d.text.WriteString(markdown + "\n\n")
 	}
 }

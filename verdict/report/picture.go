@@ -191,7 +191,9 @@ func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 			median, low, high := verdict.Median(values), slices.Min(values), slices.Max(values)
 			ranges.XYs = append(ranges.XYs, plotter.XY{X: float64(len(paths)), Y: median})
 			ranges.YErrors = append(ranges.YErrors, struct{ Low, High float64 }{median - low, high - median})
-			paths, bars.Values, most = append(paths, series.Label()), append(bars.Values, median), max(most, high)
+			paths = append(paths, series.Label())
+			bars.Values = append(bars.Values, median)
+			most = max(most, high)
 		}
 	}
 	if len(paths) == 0 {
@@ -209,7 +211,9 @@ func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 // drawCurve draws the lines of c. The horizontal axis is extended to the right, so that the legend covers no line.
 func drawCurve(c curve) *plot.Plot {
 	p := newPlot(c.Title, []string{""}, 100)
-	p.X.Min, p.X.Max, p.Y.Max = 0, 150, 105
+	p.X.Min = 0
+	p.X.Max = 150
+	p.Y.Max = 105
 	p.X.Tick.Marker = plot.ConstantTicks{{Value: 0, Label: c.First}, {Value: 100, Label: c.Last}}
 	addValueAxis(p, c)
 	setLegendStyle(&p.Legend, 10)
@@ -320,7 +324,9 @@ func textStyle(size vg.Length, c color.Color) draw.TextStyle {
 // newPlot returns an empty plot without a vertical axis: each bar has its value as text.
 func newPlot(title string, paths []string, most float64) *plot.Plot {
 	p := plot.New()
-	p.Title.Text, p.Title.TextStyle, p.Title.Padding = truncateToBar(title, textStyle(11, foreground), 1), textStyle(11, foreground), 6
+	p.Title.Text = truncateToBar(title, textStyle(11, foreground), 1)
+	p.Title.TextStyle = textStyle(11, foreground)
+	p.Title.Padding = 6
 	p.Title.TextStyle.YAlign = draw.YTop
 	p.HideY()
 	p.X.Tick.Label = textStyle(10, foreground)

@@ -78,14 +78,16 @@ func newFigures(run *verdict.Index, scenario string, group []verdict.Series) gri
 		}
 	}
 	for _, metric := range distinct(metrics) {
-		row, known := []string{metric}, false
+		row := []string{metric}
+		known := false
 		for _, series := range group {
 			values := run.Values(series, metric, verdict.Where{})
 			cell := verdict.FormatValue(metric, verdict.Median(values))
 			if valueRange := verdict.FormatRange(metric, values); valueRange != "" {
 				cell += " (" + valueRange + ")"
 			}
-			row, known = append(row, cell), known || len(values) > 0
+			row = append(row, cell)
+			known = known || len(values) > 0
 		}
 		if known {
 			g.Rows = append(g.Rows, row)

@@ -141,7 +141,8 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 		for _, site := range sites {
 			for i := range traces {
 				if event.Of(site.Event) == kind {
-					count[i], bytes[i] = count[i]+site.Count[i], bytes[i]+site.Bytes[i]
+					count[i] = count[i] + site.Count[i]
+					bytes[i] = bytes[i] + site.Bytes[i]
 					unsized[i] = unsized[i] || rule.IsUnsized(kind, site.Count[i], site.Bytes[i])
 				}
 			}
@@ -175,7 +176,9 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 			if site.Caller.Line != "" {
 				row.Caller = site.Caller.String()
 			}
-			row.Line, row.Stacks, row.shift = verdict.ShortLine(row.Line), stacksOf(traces, site.Chains), shiftOf(site.Bytes, row.Bars)
+			row.Line = verdict.ShortLine(row.Line)
+			row.Stacks = stacksOf(traces, site.Chains)
+			row.shift = shiftOf(site.Bytes, row.Bars)
 			s.Sites = append(s.Sites, row)
 			continue
 		}
@@ -227,16 +230,19 @@ func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 	for i, chains := range slices.Backward(byTrace) {
 		chains = slices.SortedStableFunc(slices.Values(chains), func(a, b verdict.Chain) int { return cmp.Compare(b.Bytes, a.Bytes) })
 		for _, c := range chains[:min(3, len(chains))] {
-			stack, key := siteStack{Share: formatBytes(c.Event, c.Count, c.Bytes) + " in " + formatEvents(c.Count)}, ""
+			stack := siteStack{Share: formatBytes(c.Event, c.Count, c.Bytes) + " in " + formatEvents(c.Count)}
+			key := ""
 			for _, frame := range c.Frames {
 				function, line, _ := strings.Cut(frame, " ")
-				stack.Frames, key = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)}), key+" "+function
+				stack.Frames = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)})
+				key = key + " " + function
 			}
 			if len(traces) > 1 {
 				stack.Share += ", in " + traces[i].Name
 			}
 			if !shown[key] || i == len(traces)-1 {
-				shown[key], stacks = true, append(stacks, stack)
+				shown[key] = true
+				stacks = append(stacks, stack)
 			}
 		}
 	}
@@ -269,7 +275,8 @@ func newFindingCards(traces []Trace, run verdict.Run) (cards []findingCard) {
 			case f.Accepted:
 				card.State = strings.TrimSuffix("Accepted: "+f.Why, ": ")
 			case len(traces) > 1 && !slices.ContainsFunc(slices.Concat(traces[:i], traces[i+1:]), func(other Trace) bool { return has(other, f.ID) }):
-				card.State, card.Settled = "Only in "+t.Name, len(traces) == 2 && i == 0
+				card.State = "Only in " + t.Name
+				card.Settled = len(traces) == 2 && i == 0
 			}
 			cards = append(cards, card)
 		}
