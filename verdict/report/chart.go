@@ -87,7 +87,7 @@ func newChart(run, before *verdict.Index, group []verdict.Series, title string) 
 			add(min(current[p], previous[p]), "")
 			add(current[p]-previous[p], added)
 			add(previous[p]-current[p], removed)
-			sum = sum + current[p]
+			sum += current[p]
 			change = change + current[p] - previous[p]
 		}
 		if known {

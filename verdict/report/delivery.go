@@ -129,8 +129,8 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 		for i, run := range r.Sustained {
 			add(sustainedRun(columns[i]), run.Problems(), run.Limitations)
 			for _, l := range run.Scenarios {
-				messages = messages + l.Accepted
-				retried = retried + l.Retried
+				messages += l.Accepted
+				retried += l.Retried
 			}
 		}
 	}

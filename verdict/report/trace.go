@@ -141,8 +141,8 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 		for _, site := range sites {
 			for i := range traces {
 				if event.Of(site.Event) == kind {
-					count[i] = count[i] + site.Count[i]
-					bytes[i] = bytes[i] + site.Bytes[i]
+					count[i] += site.Count[i]
+					bytes[i] += site.Bytes[i]
 					unsized[i] = unsized[i] || rule.IsUnsized(kind, site.Count[i], site.Bytes[i])
 				}
 			}
@@ -235,7 +235,7 @@ func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 			for _, frame := range c.Frames {
 				function, line, _ := strings.Cut(frame, " ")
 				stack.Frames = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)})
-				key = key + " " + function
+				key += " " + function
 			}
 			if len(traces) > 1 {
 				stack.Share += ", in " + traces[i].Name
