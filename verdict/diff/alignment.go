@@ -65,7 +65,8 @@ func commonLines(a, b []string, pair func(i, j int)) {
 	for i := len(a) - 1; i >= 0; i-- {
 		for j := len(b) - 1; j >= 0; j-- {
 			at := i*width + j
-			if longest[at] = max(longest[at+1], longest[at+width]); a[i] == b[j] {
+			longest[at] = max(longest[at+1], longest[at+width])
+			if a[i] == b[j] {
 				longest[at] = longest[at+width+1] + 1
 			}
 		}

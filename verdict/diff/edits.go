@@ -74,10 +74,12 @@ func editsOf(before, after []tracedRun) edits {
 		}
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return b.rank - a.rank })
-	edited, paired := make(edits), make(map[statement]bool)
+	edited := make(edits)
+	paired := make(map[statement]bool)
 	for _, c := range candidates {
 		if !paired[c.was] && !paired[c.is] {
-			edited[c.is], paired[c.was], paired[c.is] = c.was, true, true
+			edited[c.is] = c.was
+			paired[c.was], paired[c.is] = true, true
 		}
 	}
 	return edited
@@ -95,7 +97,8 @@ func sourceOf(runs []tracedRun) verdict.Source {
 
 // areSimilar reports whether the common prefix and suffix of a and b make up more than half of each.
 func areSimilar(a, b string) bool {
-	start, end, shorter := 0, 0, min(len(a), len(b))
+	start, end := 0, 0
+	shorter := min(len(a), len(b))
 	for start < shorter && a[start] == b[start] {
 		start++
 	}

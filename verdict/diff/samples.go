@@ -41,7 +41,8 @@ func (c *comparison) unjudgedMetrics(times []Time, compared []string) []string {
 	for _, t := range times {
 		judged[t.Series] = t.Metric
 	}
-	texts, largest := make(map[string]string), make(map[string]Time)
+	texts := make(map[string]string)
+	largest := make(map[string]Time)
 	isWorse := func(t Time) bool { return t.After > t.Before != c.After.HigherIsBetter(t.Metric) }
 	for _, p := range c.Pairs {
 		isMessagePath := p.After[0].Messages > 0
@@ -58,7 +59,8 @@ func (c *comparison) unjudgedMetrics(times []Time, compared []string) []string {
 			if v := c.values(p, metric); !isMessagePath && v.known() {
 				t := Time{Metric: metric, Before: verdict.Median(v.before), After: verdict.Median(v.after)}
 				old, known := largest[metric]
-				if t.Before != t.After && (!known || isWorse(t) && !isWorse(old) || isWorse(t) == isWorse(old) && byLargestChange(t, old) < 0) {
+				if t.Before != t.After &&
+					(!known || isWorse(t) && !isWorse(old) || isWorse(t) == isWorse(old) && byLargestChange(t, old) < 0) {
 					largest[metric] = t
 					texts[metric] = fmt.Sprintf("%s (%s to %s in %s)", metric, verdict.FormatValue(metric, t.Before), verdict.FormatValue(metric, t.After), p.Name())
 				}

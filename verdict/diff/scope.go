@@ -57,7 +57,8 @@ func (c *comparison) reportCaveats(scope *Scope) {
 				c.note("not counted as a codec or hash, and msgpath trace says why", subject)
 			}
 		}
-		before.Untraced, after.Untraced = nil, lists.Except(after.Untraced, before.Untraced)
+		after.Untraced = lists.Except(after.Untraced, before.Untraced)
+		before.Untraced = nil
 	}
 	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
 		c.note(note, "")
@@ -98,7 +99,8 @@ func (c *comparison) addUpgrades(causes []Cause, scope *Scope) {
 			chains = c.Before.Chains
 		}
 		for _, u := range scope.Upgrades {
-			if slices.ContainsFunc(chains, func(chain verdict.Chain) bool { return cause.includesChain(chain) && u.isIn(chain) }) {
+			isThroughUpgrade := func(chain verdict.Chain) bool { return cause.includesChain(chain) && u.isIn(chain) }
+			if slices.ContainsFunc(chains, isThroughUpgrade) {
 				cause.upgrades = append(cause.upgrades, u)
 				cause.compose()
 			}

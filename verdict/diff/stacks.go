@@ -106,7 +106,8 @@ func partsByLine(before, after stacks, measure rule.Measure, delta float64) (par
 		if r.excess <= 0 {
 			continue
 		}
-		s, share := r.blamedStep(replacements, hadWork), r.excess/(measure.Of(r.work[1])-measure.Of(r.work[0]))
+		s := r.blamedStep(replacements, hadWork)
+		share := r.excess / (measure.Of(r.work[1]) - measure.Of(r.work[0]))
 		p := lines[s.Line]
 		p.site, p.lines = s.Function, []string{s.Line}
 		p.before = p.before.Plus(r.work[0], share)
@@ -133,14 +134,16 @@ func routesOf(less, more stacks, measure rule.Measure) (routes []*route) {
 			for _, frame := range c.Frames[max(0, slices.Index(c.Frames, c.Site+" "+c.Line)):] {
 				function, line, _ := strings.Cut(frame, " ")
 				if text, own := sideStacks.source.Texts[line]; own {
-					r.steps = append(r.steps, step{verdict.Call{Function: function, Line: line}, text, aligned.positionInFirst(side, line)})
+					call := verdict.Call{Function: function, Line: line}
+					r.steps = append(r.steps, step{call, text, aligned.positionInFirst(side, line)})
 				} else if len(r.steps) == 0 {
 					r.steps = []step{{Call: verdict.Call{Function: function, Line: line}, commonLine: line}}
 				}
 			}
 			key := r.key(func(s step) string { return cmp.Or(s.commonLine, "-+"[side:side+1]+s.Line) }, len(r.steps))
 			if known[key] == nil {
-				known[key], routes = r, append(routes, r)
+				known[key] = r
+				routes = append(routes, r)
 			}
 			known[key].steps = r.steps
 			known[key].work[side] = known[key].work[side].Plus(amountOf(c), 1/sideStacks.divisor)
@@ -155,9 +158,12 @@ func routesOf(less, more stacks, measure rule.Measure) (routes []*route) {
 // offsetRoutes cancels the work that some routes in group lost against the work that others gained, and adds the lines
 // of the gaining routes to replacements. It does nothing if it would have to choose which of several routes is new.
 func offsetRoutes(group []*route, replacements map[string]bool) {
-	gains, losses, gainers := 0.0, 0.0, 0
+	gains, losses := 0.0, 0.0
+	gainers := 0
 	for _, r := range group {
-		if gains, losses = gains+max(0, r.excess), losses+max(0, -r.excess); r.excess > 0 {
+		gains += max(0, r.excess)
+		losses += max(0, -r.excess)
+		if r.excess > 0 {
 			gainers++
 		}
 	}

@@ -32,7 +32,8 @@ func describePlaces(places []Change) string {
 			continue
 		}
 		key := strings.Join(nodes, ", ")
-		order, pathsByNodes[key] = append(order, key), append(pathsByNodes[key], path)
+		order = append(order, key)
+		pathsByNodes[key] = append(pathsByNodes[key], path)
 	}
 	for _, nodes := range unique(order) {
 		groups = append(groups, fmt.Sprintf("on %s (%s)", list(abridge(pathsByNodes[nodes])), nodes))

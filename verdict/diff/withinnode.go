@@ -170,7 +170,8 @@ func (c *comparison) describeMoves() (sentences []string) {
 	var descriptions []string
 	places := make(map[string][]Change) // by route
 	for _, m := range c.moves {
-		description := fmt.Sprintf("%s moved from %s to %s", pluralOf(m.total.kind()), sitesOf(m.from, false), sitesOf(m.to, true))
+		description := fmt.Sprintf("%s moved from %s to %s",
+			pluralOf(m.total.kind()), sitesOf(m.from, false), sitesOf(m.to, true))
 		descriptions = append(descriptions, description)
 		places[description] = append(places[description], m.total)
 	}
