@@ -143,7 +143,8 @@ func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Ch
 	total.BytesBefore = shift.Before
 	total.BytesAfter = shift.After
 	total.Runs = max(count.Runs, shift.Runs)
-	hasLostBytes := lacksBytes && slices.Max(bytes.before) > 0 // a site that rose has unknown bytes, which must not count as 0
+	// If a site that rose has no bytes, they are unknown and must not count as 0.
+	hasLostBytes := lacksBytes && slices.Max(bytes.before) > 0
 	return total, !hasLostBytes && !bytes.mayHaveRisen(tolerance)
 }
 
@@ -168,7 +169,7 @@ func (c *comparison) byteTolerance(p evidence.Pair, kind event.Kind, bytes float
 func (c *comparison) describeMoves() (sentences []string) {
 	slices.SortFunc(c.moves, func(a, b move) int { return verdict.ComparePlaces(a.total.Place, b.total.Place) })
 	var descriptions []string
-	places := make(map[string][]Change) // by route
+	places := make(map[string][]Change) // by description
 	for _, m := range c.moves {
 		description := fmt.Sprintf("%s moved from %s to %s",
 			pluralOf(m.total.kind()), sitesOf(m.from, false), sitesOf(m.to, true))
