@@ -14,8 +14,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Traced is the work of an earlier trace, per message. A limit with it fails where a comparison
-// with that trace would.
+// Traced is the work per message in an earlier trace. A limit that has this field fails whenever a comparison
+// of the run with that trace would fail.
 type Traced struct {
 	Count  *Number
 	Steady *Number // the count without its dependence on sizes, buffer growth and scheduling
@@ -24,16 +24,16 @@ type Traced struct {
 	Stacks *Number // number of call stacks that copy, per message; optional
 	From   string  // origin of Size: "declared", "copies", or absent
 
-	// These parts of Count are optional. See [verdict.Fact].
+	// These optional numbers are parts of Count. See [verdict.Fact].
 	HandWritten *Number
 	Delegated   *Number
 
-	node *yaml.Node `yaml:"-"` // for Ratchet
+	node *yaml.Node `yaml:"-"` // Ratchet finds the positions of the fields here
 }
 
 // UnmarshalYAML reads the figures and keeps their positions.
 func (t *Traced) UnmarshalYAML(n *yaml.Node) error {
-	type tracedFields Traced // without this method
+	type tracedFields Traced // lacks UnmarshalYAML, so Load does not recurse
 	t.node = n
 	return n.Load((*tracedFields)(t), yaml.WithKnownFields())
 }
@@ -50,7 +50,7 @@ func (t *Traced) work() rule.Work {
 	}
 }
 
-// checkTraced says what is wrong with a limit that has traced.
+// checkTraced returns what is wrong with l, whose Traced must be set, or "" if l is valid.
 func (l *Limit) checkTraced() string {
 	switch {
 	case slices.ContainsFunc([]*Number{l.Traced.Count, l.Traced.Steady, l.Traced.Bytes, l.Traced.Size}, func(n *Number) bool { return n == nil || n.Value < 0 || n.Percent }):
@@ -75,12 +75,12 @@ func worksOf(x *verdict.Index, series verdict.Series, kind event.Kind, where ver
 	return all
 }
 
-// works returns the work behind a figure in each run.
+// works returns the work for r's event, node and site in each run of its series.
 func (r *Result) works(x *verdict.Index) []rule.Work {
 	return worksOf(x, r.Series, event.CountedBy(r.Metric), verdict.Where{Node: r.Node, Site: r.Site})
 }
 
-// judgeTraced compares a figure with a limit that has traced.
+// judgeTraced compares the figure that r names with l.Traced, and stores the outcome in r.
 func (r *Result) judgeTraced(l Limit, s *subject) {
 	if !s.run.HasUnits() {
 		r.Status, r.Cause = NotKnown, "the limit is for a trace of format 2 or later, and the run is none"
@@ -90,57 +90,58 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 	before := l.Traced.work()
 	works := r.works(s.run)
 	worst := works[0]
-	by := rule.Unchanged
+	risenMeasure := rule.Unchanged
 	for _, w := range works {
 		if measure := rule.Rise(kind, before, w); measure != rule.Unchanged {
 			worst = w
-			by = measure
+			risenMeasure = measure
 			r.Outside++
 		}
 	}
 	if note := evidence.SizeNote(before, worst); note != "" {
-		s.note(note)
+		s.addNote(note)
 	}
 	before, worst, hasDisplaced := rule.WithDisplaced(before, worst)
 	if hasDisplaced {
-		s.note(evidence.DisplacedNote)
+		s.addNote(evidence.DisplacedNote)
 	}
 
-	count := func(v float64) string { return verdict.FormatValue(r.Metric, twoDecimals(v)) }
+	formatCount := func(v float64) string { return verdict.FormatValue(r.Metric, roundToTwoDecimals(v)) }
 	_, high := rule.ByteRange(before, worst)
 	r.Runs = len(works)
-	r.Value = new(twoDecimals(by.Of(worst.Amount)))
-	switch by {
+	r.Value = new(roundToTwoDecimals(risenMeasure.Of(worst.Amount)))
+	switch risenMeasure {
 	case rule.Unchanged:
 		r.Status = Holds
-		r.Allowed = fmt.Sprintf("at most %s steady, and %s", count(before.Steady), verdict.FormatValue("bytes", high))
+		r.Allowed = fmt.Sprintf("at most %s steady, and %s", formatCount(before.Steady), verdict.FormatValue("bytes", high))
 		return
 	case rule.ByBytes:
 		r.Metric = kind.BytesMetric()
-		r.written = ""
+		r.writtenMetric = ""
 		r.Allowed = "at most " + verdict.FormatValue(r.Metric, high)
 	default:
-		r.Allowed = "at most " + count(by.Of(before.Amount))
+		r.Allowed = "at most " + formatCount(risenMeasure.Of(before.Amount))
 	}
-	r.At, r.Sources = r.behind(s.run, s.base)
-	steadyIsNotTheCount := math.Abs(worst.Count-worst.Steady) > lastDecimal
-	if by == rule.BySteady && steadyIsNotTheCount {
+	r.At, r.Sources = r.responsibleSites(s.run, s.base)
+	steadyDiffersFromCount := math.Abs(worst.Count-worst.Steady) > countPrecision
+	if risenMeasure == rule.BySteady && steadyDiffersFromCount {
 		r.Metric = "steady " + r.Metric
-		r.written = ""
+		r.writtenMetric = ""
 	}
-	r.Status = l.statusOutside()
+	r.Status = l.violationStatus()
 }
 
-// lastDecimal is the precision with which counts of a trace are printed.
-const lastDecimal = 0.01
+// countPrecision is the precision with which counts of a trace are printed.
+const countPrecision = 0.01
 
-func twoDecimals(v float64) float64 { return math.Round(100*v) / 100 }
+func roundToTwoDecimals(v float64) float64 { return math.Round(100*v) / 100 }
 
-// heaviest returns the most of each figure in some runs, rounded for a budget. The source of the
-// size is that of the first run.
-func heaviest(works []rule.Work) rule.Work {
+// maxWork returns the maximum of each field over works, rounded for a budget. SizeFrom is that of works[0].
+func maxWork(works []rule.Work) rule.Work {
 	most := rule.Work{SizeFrom: works[0].SizeFrom}
-	raise := func(figure *float64, to, steps float64) { *figure = max(*figure, math.Round(steps*to)/steps) }
+	raise := func(figure *float64, to, stepsPerUnit float64) {
+		*figure = max(*figure, math.Round(stepsPerUnit*to)/stepsPerUnit)
+	}
 	for _, w := range works {
 		raise(&most.Count, w.Count, 100)
 		raise(&most.Steady, w.Steady, 100)
@@ -153,14 +154,15 @@ func heaviest(works []rule.Work) rule.Work {
 	return most
 }
 
-// firstTracedBound returns the line that bounds a count of a trace, or "" where max does.
-func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) string {
+// initialTracedBound returns the YAML line "traced: {...}" with which Init bounds a count of a trace. It returns ""
+// if the metric gets a plain bound from initialBound instead.
+func initialTracedBound(x *verdict.Index, series verdict.Series, metric string) string {
 	kind := event.CountedBy(metric)
 	if !kind.IsKnown() || !x.HasUnits() {
 		return ""
 	}
-	w := heaviest(worksOf(x, series, kind, verdict.Where{}))
-	if w.Count < lastDecimal && w.Steady < lastDecimal && kind != event.Copy {
+	w := maxWork(worksOf(x, series, kind, verdict.Where{}))
+	if w.Count < countPrecision && w.Steady < countPrecision && kind != event.Copy {
 		return ""
 	}
 	text := fmt.Sprintf("count: %v, steady: %v, bytes: %.0f, size: %.0f", w.Count, w.Steady, w.Bytes, w.Size)

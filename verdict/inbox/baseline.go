@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Values of kind, which marks a document.
+// Values of the JSON field "kind", which identifies the type of a document.
 const (
 	KindBaseline  = "msgpath-inbox-baseline"
 	KindSustained = "msgpath-inbox-sustained"
@@ -81,7 +81,7 @@ type Accept struct {
 	LatencyMs         Latency `json:"latencyMs" jsonschema:"time of a call"`
 }
 
-// Latency is a distribution in milliseconds: the keys are percentiles, as p50 and p99.9.
+// Latency maps percentiles, such as "p50" and "p99.9", to milliseconds.
 type Latency map[string]float64
 
 // Worker is the throughput of handling messages.
@@ -120,7 +120,7 @@ func (b Baseline) MissedGoals() (missed []string) {
 	return missed
 }
 
-// Measured is one side of a Control.
+// Measured is the result of one of the two implementations that a [Control] compares.
 type Measured struct {
 	PerSecond float64 `json:"perSecond" jsonschema:"messages in a second"`
 	LatencyMs Latency `json:"latencyMs,omitempty" jsonschema:"time of a call"`
@@ -139,19 +139,19 @@ func PerSecond(n int, d time.Duration) float64 {
 // Problems returns the reasons why the run is invalid, one sentence each, or nil if it is valid.
 func (b Baseline) Problems() (problems []string) {
 	for _, s := range b.Scenarios {
-		bad := func(format string, args ...any) {
+		addProblem := func(format string, args ...any) {
 			problems = append(problems, s.Name+": "+fmt.Sprintf(format, args...))
 		}
 		if s.Accepted != s.ExpectedUniqueMessages || s.Accepted+s.Duplicates != s.Iterations {
-			bad("%d messages were accepted and %d were duplicates, want %d and %d",
+			addProblem("%d messages were accepted and %d were duplicates, want %d and %d",
 				s.Accepted, s.Duplicates, s.ExpectedUniqueMessages, s.Iterations-s.ExpectedUniqueMessages)
 		}
 		if s.Worker.CommittedEffects != s.Accepted {
-			bad("%d accepted messages had %d effects", s.Accepted, s.Worker.CommittedEffects)
+			addProblem("%d accepted messages had %d effects", s.Accepted, s.Worker.CommittedEffects)
 		}
-		s.Errors.report(bad)
+		s.Errors.reportEach(addProblem)
 		if !s.Verified {
-			bad("verification of the database failed")
+			addProblem("verification of the database failed")
 		}
 	}
 	if len(b.Scenarios) == 0 {
@@ -160,17 +160,17 @@ func (b Baseline) Problems() (problems []string) {
 	return problems
 }
 
-// fill makes {} of codes that are nil, because nil would be written as null.
-func (e *Errors) fill() {
+// replaceNilMaps makes both maps non-nil, so that an empty one is written as {} and not as null.
+func (e *Errors) replaceNilMaps() {
 	e.Accept, e.Worker = maps.Collect(maps.All(e.Accept)), maps.Collect(maps.All(e.Worker))
 }
 
-// report calls bad for each code.
-func (e Errors) report(bad func(format string, args ...any)) {
+// reportEach calls addProblem once for each error code.
+func (e Errors) reportEach(addProblem func(format string, args ...any)) {
 	for _, code := range slices.Sorted(maps.Keys(e.Accept)) {
-		bad("%d messages were not accepted: %s", e.Accept[code], code)
+		addProblem("%d messages were not accepted: %s", e.Accept[code], code)
 	}
 	for _, code := range slices.Sorted(maps.Keys(e.Worker)) {
-		bad("%d unexpected errors of workers: %s", e.Worker[code], code)
+		addProblem("%d unexpected errors of workers: %s", e.Worker[code], code)
 	}
 }

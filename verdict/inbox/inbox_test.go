@@ -61,7 +61,7 @@ func TestReadWhatWasWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	want.Scenarios[0].Peaks = Peaks{Backlog: 9199, BacklogAtEnd: 9199}
-	want.Scenarios[0].Errors.fill()
+	want.Scenarios[0].Errors.replaceNilMaps()
 	if diff := cmp.Diff([]Sustained{want}, got.Sustained); diff != "" {
 		t.Error(diff)
 	}
@@ -78,7 +78,7 @@ func TestPeaksOfThePool(t *testing.T) {
 	for i := range l.Samples {
 		l.Samples[i].PoolQueue = new(2 * i)
 	}
-	l.findPeaks()
+	l.computePeaks()
 	if want := (Peaks{Backlog: 9199, BacklogAtEnd: 9199, PoolQueue: new(4), PoolQueueSeconds: new(2)}); !cmp.Equal(l.Peaks, want) {
 		t.Error(cmp.Diff(want, l.Peaks))
 	}

@@ -19,19 +19,19 @@ type Results struct {
 	Sustained []Sustained
 }
 
-// IsResult reports whether text looks like a document for [Read], judging by the field kind of its first run.
+// IsResult reports whether text looks like a document for [Read], judging by the "kind" field of its first run.
 func IsResult(text []byte) bool {
 	kind := kindOf(text)
 	return kind == KindBaseline || kind == KindSustained || kind == kindPublished
 }
 
-var firstKind = regexp.MustCompile(`^\s*(?:\[\s*)?\{\s*"kind"\s*:\s*"([^"]*)"`)
+var leadingKindPattern = regexp.MustCompile(`^\s*(?:\[\s*)?\{\s*"kind"\s*:\s*"([^"]*)"`)
 
 func kindOf(text []byte) string {
-	if found := firstKind.FindSubmatch(text); found != nil {
+	if found := leadingKindPattern.FindSubmatch(text); found != nil {
 		return string(found[1])
 	}
-	// Tools such as jq -S reorder keys.
+	// The kind may not be the first key, because tools such as jq -S reorder keys.
 	var runs [1]struct{ Kind string }
 	if json.Unmarshal(text, &runs[0]) != nil && json.Unmarshal(text, &runs) != nil {
 		return ""
@@ -59,10 +59,10 @@ func Schema[Run Baseline | Sustained]() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	one := &jsonschema.Schema{Ref: "#/$defs/run"}
+	runRef := &jsonschema.Schema{Ref: "#/$defs/run"}
 	text, err := json.MarshalIndent(&jsonschema.Schema{
 		Schema: "https://json-schema.org/draft/2020-12/schema",
-		AnyOf:  []*jsonschema.Schema{one, {Type: "array", Items: one}},
+		AnyOf:  []*jsonschema.Schema{runRef, {Type: "array", Items: runRef}},
 		Defs:   map[string]*jsonschema.Schema{"run": run},
 	}, "", "  ")
 	if err != nil {
@@ -83,11 +83,12 @@ func schemaOf[Run Baseline | Sustained]() (*jsonschema.Schema, error) {
 	return schema, nil
 }
 
-// schemaSteps makes scenarios[].accepted of /properties/scenarios/items/properties/accepted.
-var schemaSteps = strings.NewReplacer("/items/properties/", "[].", "/properties/", ".", "/items", "[]", "/additionalProperties", "")
+// schemaPathReplacer shortens a schema path for an error message. With the leading dot trimmed,
+// /properties/scenarios/items/properties/accepted becomes scenarios[].accepted.
+var schemaPathReplacer = strings.NewReplacer("/items/properties/", "[].", "/properties/", ".", "/items", "[]", "/additionalProperties", "")
 
-// readRuns checks a text by the schema, so that an error names the field that is missing or
-// wrong.
+// readRuns decodes one run or a list of runs. It validates text against the schema first, so that an error names the
+// field that is missing or wrong.
 func readRuns[Run Baseline | Sustained](text []byte) (runs []Run, err error) {
 	schema, err := schemaOf[Run]()
 	if err != nil {
@@ -102,16 +103,16 @@ func readRuns[Run Baseline | Sustained](text []byte) (runs []Run, err error) {
 	}
 	var documents []any
 	err = json.Unmarshal(text, &documents)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
+	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")), err)
 	} else if err != nil {
 		return nil, err
 	}
 	for i, document := range documents {
 		if err := resolved.Validate(document); err != nil {
-			// "validating root: validating /properties/scenarios: …" names each step of the way.
+			// The error names each level, as in "validating root: validating /properties/scenarios: …". Keep the last.
 			steps := strings.Split(err.Error(), "validating ")
-			problem := strings.TrimPrefix(schemaSteps.Replace(steps[len(steps)-1]), ".")
+			problem := strings.TrimPrefix(schemaPathReplacer.Replace(steps[len(steps)-1]), ".")
 			if strings.Contains(problem, "additional properties") {
 				problem += ": if a newer msgpath wrote the file, upgrade this one"
 			}
@@ -122,10 +123,10 @@ func readRuns[Run Baseline | Sustained](text []byte) (runs []Run, err error) {
 	return runs, err
 }
 
-// Samples stand on a line each, so that people and git can compare two files.
+// Write uses these patterns to remove line breaks within samples, so that people and git can compare two files.
 var (
-	sampleList  = regexp.MustCompile(`"samples": \[[^\]]*\]`)
-	sampleBreak = regexp.MustCompile(`\n +(["}])`)
+	sampleListPattern      = regexp.MustCompile(`"samples": \[[^\]]*\]`)
+	sampleLineBreakPattern = regexp.MustCompile(`\n +(["}])`)
 )
 
 // Write writes one run as an object, and several as a list of such objects. It sets their
@@ -136,13 +137,13 @@ func Write[Run Baseline | Sustained](w io.Writer, runs ...Run) error {
 		case *Baseline:
 			run.Kind = KindBaseline
 			for j := range run.Scenarios {
-				run.Scenarios[j].Errors.fill()
+				run.Scenarios[j].Errors.replaceNilMaps()
 			}
 		case *Sustained:
 			run.Kind = KindSustained
 			for j := range run.Scenarios {
-				run.Scenarios[j].Errors.fill()
-				run.Scenarios[j].findPeaks()
+				run.Scenarios[j].Errors.replaceNilMaps()
+				run.Scenarios[j].computePeaks()
 			}
 		}
 	}
@@ -157,10 +158,10 @@ func Write[Run Baseline | Sustained](w io.Writer, runs ...Run) error {
 	if err := out.Encode(document); err != nil {
 		return fmt.Errorf("inbox: write JSON: %w", err)
 	}
-	short := sampleList.ReplaceAllFunc(text.Bytes(), func(list []byte) []byte {
-		return sampleBreak.ReplaceAll(list, []byte(" $1"))
+	compacted := sampleListPattern.ReplaceAllFunc(text.Bytes(), func(list []byte) []byte {
+		return sampleLineBreakPattern.ReplaceAll(list, []byte(" $1"))
 	})
-	if _, err := w.Write(short); err != nil {
+	if _, err := w.Write(compacted); err != nil {
 		return fmt.Errorf("inbox: write JSON: %w", err)
 	}
 	return nil

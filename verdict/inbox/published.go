@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Source names where the figures of Published are from.
+// Source names the files from which the figures of [Published] were taken.
 const Source = "2026-10-28-preview1-run2.json, -run3.json and -sustained-local.md in docs/benchmarks of @nestarc/inbox 0.2.0"
 
 var (
@@ -16,11 +16,11 @@ var (
 )
 
 // Published returns the figures that were published for @nestarc/inbox: two runs of each
-// benchmark. Of the sustained runs only tables were published, rounded, and no samples.
+// benchmark. The sustained runs were published only as tables of rounded figures, so they have no samples.
 func Published() Results {
 	baseline, err := Read(publishedBaseline)
 	if err != nil {
-		panic(fmt.Sprintf("inbox: read published baseline: %v", err)) // a file of this package
+		panic(fmt.Sprintf("inbox: read published baseline: %v", err)) // the file is embedded, so this is a bug
 	}
 	sustained, err := Read(publishedSustained)
 	if err != nil {

@@ -47,13 +47,13 @@ type SustainedMetadata struct {
 const (
 	PublishedSchedule = "published_schedule" // rates of the published runs
 	Burst             = "burst"              // 1.5 times the drain rate, round-robin
-	BurstInOrder      = "burst_in_order"     // the same, first-in-first-out
+	BurstInOrder      = "burst_in_order"     // the rate of Burst, first-in-first-out
 )
 
 // Values of Load.Order.
 const (
 	RoundRobin      = "round-robin"        // tenants take turns
-	FirstInFirstOut = "first-in-first-out" // the oldest message first, whoever its tenant is
+	FirstInFirstOut = "first-in-first-out" // the oldest message first, regardless of its tenant
 )
 
 // Load is one scenario of a [Sustained]: a schedule of incoming messages, and its results.
@@ -107,7 +107,7 @@ type Sample struct {
 	AcceptMs  Latency `json:"acceptMs,omitempty" jsonschema:"time of the calls answered in this second; absent if there were none"`
 }
 
-// Peaks are computed from the samples when a result is written.
+// Peaks summarizes the samples of a [Load]. [Write] computes it.
 type Peaks struct {
 	Backlog          int  `json:"backlog" jsonschema:"peak backlog"`
 	BacklogAtEnd     int  `json:"backlogAtEnd" jsonschema:"backlog when the schedule ended"`
@@ -144,8 +144,8 @@ type Observed struct {
 	PoolQueue *bool `json:"poolQueue,omitempty" jsonschema:"whether callers waited for a connection; absent without a pool"`
 }
 
-// findPeaks computes l.Peaks, if there are samples.
-func (l *Load) findPeaks() {
+// computePeaks computes l.Peaks, if there are samples.
+func (l *Load) computePeaks() {
 	if len(l.Samples) == 0 {
 		return
 	}
@@ -168,40 +168,40 @@ func (l *Load) findPeaks() {
 
 // Problems returns the reasons why the run is invalid, one sentence each, or nil if it is valid.
 func (r Sustained) Problems() (problems []string) {
-	name := ""
-	bad := func(format string, args ...any) { problems = append(problems, name+fmt.Sprintf(format, args...)) }
+	prefix := ""
+	addProblem := func(format string, args ...any) { problems = append(problems, prefix+fmt.Sprintf(format, args...)) }
 	if len(r.Scenarios) == 0 {
-		bad("no scenario ran")
+		addProblem("no scenario ran")
 	}
 	for _, l := range r.Scenarios {
-		name = l.Name + ": "
+		prefix = l.Name + ": "
 		if l.Completed != l.Accepted || l.Effects != l.Accepted || l.Missing+l.Duplicated > 0 {
-			bad("%d messages were accepted and %d completed, with %d effects: %d are missing, %d are duplicated",
+			addProblem("%d messages were accepted and %d completed, with %d effects: %d are missing, %d are duplicated",
 				l.Accepted, l.Completed, l.Effects, l.Missing, l.Duplicated)
 		}
 		if l.Attempted+l.Unsent != l.Target {
-			bad("%d messages were sent and %d were not, of a schedule of %d", l.Attempted, l.Unsent, l.Target)
+			addProblem("%d messages were sent and %d were not, of a schedule of %d", l.Attempted, l.Unsent, l.Target)
 		}
-		l.Errors.report(bad)
+		l.Errors.reportEach(addProblem)
 		if !l.Verified {
-			bad("verification of the database failed")
+			addProblem("verification of the database failed")
 		}
 	}
-	name = ""
+	prefix = ""
 	if !r.Storage.ChecksumPreserved {
-		bad("the purge changed an identity or a fingerprint")
+		addProblem("the purge changed an identity or a fingerprint")
 	}
 	if s := r.Storage; s.Duplicates != s.Redelivered {
-		bad("after the purge, %d of %d old messages were not known as duplicates", s.Redelivered-s.Duplicates, s.Redelivered)
+		addProblem("after the purge, %d of %d old messages were not known as duplicates", s.Redelivered-s.Duplicates, s.Redelivered)
 	}
 	if !r.Observed.Backlog {
-		bad("no backlog was seen: messages never came faster than they were handled")
+		addProblem("no backlog was seen: messages never came faster than they were handled")
 	}
 	if queue := r.Observed.PoolQueue; queue != nil && !*queue {
-		bad("no caller ever waited for a connection")
+		addProblem("no caller ever waited for a connection")
 	}
 	if !r.Verified && len(problems) == 0 {
-		bad("a check of the database failed")
+		addProblem("a check of the database failed")
 	}
 	return problems
 }

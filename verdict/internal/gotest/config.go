@@ -19,14 +19,14 @@ var (
 // scanConfig consumes a line of the form "key: value".
 func (s *scanner) scanConfig(line string) {
 	if goos := goosLine.FindString(line); goos != "" {
-		line = goos // without an unterminated log before it
+		line = goos // drop an unterminated log that precedes it
 	}
 	m := configLine.FindStringSubmatch(line)
 	if m == nil {
 		return
 	}
 	key, value := m[1], strings.TrimPrefix(line, m[0])
-	b, h := &s.binary, &s.header
+	b, h := &s.binary, &s.partialHeader
 	switch {
 	case key == "go" && !goVersion.MatchString(value): // a message of the go command
 		return
@@ -38,10 +38,10 @@ func (s *scanner) scanConfig(line string) {
 		}
 	case key == "pkg" && h.goarch != "" && h.pkg == "":
 		h.pkg = value
-		s.acceptHeader()
+		s.applyHeader()
 	case key == "cpu" && h.goarch != "" && h.cpu == "":
 		h.cpu = value
-		s.acceptHeader()
+		s.applyHeader()
 	}
 	if b.config == nil {
 		b.config = make(map[string]string)
@@ -49,22 +49,23 @@ func (s *scanner) scanConfig(line string) {
 	b.config[key] = value
 }
 
-// acceptHeader applies the header read so far. After benchmarks, it starts the next binary.
-func (s *scanner) acceptHeader() {
+// applyHeader makes the header read so far that of the current binary. A header that follows benchmarks belongs to
+// the next binary, so applyHeader then finishes the current one first.
+func (s *scanner) applyHeader() {
 	b := &s.binary
-	if b.started && b.header.goarch != "" && (b.pending.padded || b.measured) {
-		s.close()
+	if b.isFromGoTest && b.header.goarch != "" && (b.pending.isPadded || b.hasCertainResult) {
+		s.finishWithoutStatus()
 	}
-	b.header = s.header
-	b.started = b.started || s.header.pkg != ""
+	b.header = s.partialHeader
+	b.isFromGoTest = b.isFromGoTest || s.partialHeader.pkg != ""
 }
 
-// copyConfig stores the configuration of b. In a file of bare results every "key: value" is
-// configuration. In the output of go test it is a log, unless its place or value proves otherwise.
-func (b *binary) copyConfig(to map[string]string, bare bool) {
+// copyConfig copies the configuration of b into to. In a bare file, every "key: value" line is configuration.
+// In the output of go test, such a line is taken for a log unless its position or its value shows otherwise.
+func (b *binary) copyConfig(to map[string]string, isBareFile bool) {
 	for key, value := range b.config {
-		machine := b.header.goarch == "" && (key == "goos" || key == "goarch" || key == "cpu")
-		if key != "pkg" && (bare || machine || key == "go" || key == "commit" && commitHash.MatchString(value)) {
+		replacesHeader := b.header.goarch == "" && (key == "goos" || key == "goarch" || key == "cpu")
+		if key != "pkg" && (isBareFile || replacesHeader || key == "go" || key == "commit" && commitHash.MatchString(value)) {
 			to[key] = value
 		}
 	}
@@ -75,7 +76,7 @@ func (b *binary) copyConfig(to map[string]string, bare bool) {
 	}
 }
 
-// unitLine is not anchored: a benchmark that prints it may do so after go test has printed its name.
+// unitLine is not anchored, because a benchmark may print the line right after go test has printed its name.
 var unitLine = regexp.MustCompile(`(?:^|\s)Unit\s+(\S+)(?:\s+\S+=\S+)*?\s+better=(higher|lower)(?:\s|$)`)
 
 // scanUnit notes the direction that a line such as "Unit hit-ratio better=higher" declares.

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// escapes matches terminal control sequences: CSI (colours), and OSC and APC strings (links,
+// escapeSequence matches terminal control sequences: CSI (colours), and OSC and APC strings (links,
 // Buildkite's timestamps).
-var escapes = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|[\]_][^\x07\x1b]*(?:\x07|\x1b\\)|\(B)`)
+var escapeSequence = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|[\]_][^\x07\x1b]*(?:\x07|\x1b\\)|\(B)`)
 
-func trimColour(line string) string {
+func stripEscapes(line string) string {
 	if !strings.Contains(line, "\x1b") {
 		return line
 	}
-	return escapes.ReplaceAllString(line, "")
+	return escapeSequence.ReplaceAllString(line, "")
 }
 
 const (
@@ -21,8 +21,8 @@ const (
 	timestamp = `(?:\d{4}-\d\d-\d\d[T ])?` + clock + `(?:Z|[-+]\d\d:?\d\d)?`
 )
 
-// prefix matches what log collectors put before each line. They nest, as when CI runs Docker.
-var prefix = regexp.MustCompile(`^(?:` + strings.Join([]string{
+// logPrefix matches what log collectors put before each line. Prefixes may nest, as when CI runs Docker.
+var logPrefix = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	timestamp + ` (?:[0-9a-f]{2}[OE][ +]|std(?:out|err) [FP] )?`, // GitHub, Azure, Jenkins; GitLab; Kubernetes
 	`\[` + clock + `\][ A-Za-z]?:\s+(?:\[[^\]]+\] )?`,            // TeamCity
 	`\[[^\]]+\] (?: *\| )?`,                                      // Jenkins pipelines, kubectl; act
@@ -36,11 +36,11 @@ var prefix = regexp.MustCompile(`^(?:` + strings.Join([]string{
 // jobAndStep matches the columns that "gh run view --log" puts before GitHub's timestamps.
 var jobAndStep = regexp.MustCompile(`^([^\t]*[^\t ]\t[^\t]+\t\x{feff}?)\d{4}-\d\d-\d\dT` + clock + `Z `)
 
-func trimPrefix(line string) string {
+func trimLogPrefix(line string) string {
 	if strings.Contains(line, "Z ") {
 		if m := jobAndStep.FindStringSubmatch(line); m != nil {
 			line = line[len(m[1]):]
 		}
 	}
-	return line[len(prefix.FindString(line)):]
+	return line[len(logPrefix.FindString(line)):]
 }

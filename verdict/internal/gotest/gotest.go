@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Output is what a log says about benchmarks. It has neither Results nor Failures if the text
-// is something else.
+// Output is the benchmark data in a text. It has neither Results nor Failures if the text is neither
+// the output of go test nor a file of results.
 type Output struct {
 	Results  []Result
-	Failures []Failure         // those that no Result carries
+	Failures []Failure         // failures that no Result.Invalid reports
 	Config   map[string]string // goos, cpu and other configuration lines, except pkg
-	Better   map[string]string // higher or lower, by unit, as Unit lines declare
+	Better   map[string]string // "higher" or "lower" for each unit that a Unit line declares
 }
 
 // Result is one benchmark line.
@@ -23,7 +23,7 @@ type Result struct {
 	Values     []Value
 	Invalid    string // why the test binary did not finish; empty if it did
 
-	doubtful bool // well-formed, but not as go test would print it
+	mayBeLog bool // the line is well-formed, but go test would not have printed it in this form or place
 }
 
 // Value is a measurement with its unit as printed.
@@ -39,15 +39,15 @@ type Failure struct{ Package, Name, Reason string }
 func Parse(text string) (Output, error) {
 	out := Output{Config: make(map[string]string), Better: make(map[string]string)}
 	plain, events := scanner{out: &out}, demux{out: &out}
-	number := 0
-	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) { // as copied from a web page
-		number++
-		line = trimPrefix(trimColour(line))
-		if !events.scan(number, line) {
-			plain.scan(number, line)
+	lineNumber := 0
+	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) { // web pages have no-break spaces
+		lineNumber++
+		line = trimLogPrefix(stripEscapes(line))
+		if !events.scan(lineNumber, line) {
+			plain.scan(lineNumber, line)
 		}
 	}
 	events.close()
-	plain.close()
+	plain.finishWithoutStatus()
 	return out, cmp.Or(events.err, plain.err)
 }

@@ -16,14 +16,15 @@ type demux struct {
 	err       error
 }
 
+// stream is the output of one package.
 type stream struct {
 	scanner
-	partial strings.Builder // output since the last newline
-	number  int             // line of the latest event
+	partial    strings.Builder // output since the last newline
+	lineNumber int             // input line of the latest event
 }
 
-// scan consumes a line and reports true if it is an event.
-func (d *demux) scan(number int, line string) bool {
+// scan reports whether line is an event of go test -json, and consumes it if so.
+func (d *demux) scan(lineNumber int, line string) bool {
 	text := strings.TrimSpace(line)
 	isEvent := strings.Contains(text, `"Action"`)
 	if !strings.HasPrefix(text, "{") || !isEvent && len(d.streams) == 0 {
@@ -34,9 +35,9 @@ func (d *demux) scan(number int, line string) bool {
 		switch {
 		case len(d.streams) == 0:
 		case !strings.HasSuffix(line, "\n"):
-			d.out.Failures = append(d.out.Failures, Failure{Reason: truncated})
+			d.out.Failures = append(d.out.Failures, Failure{Reason: reasonTruncated})
 		case isEvent:
-			d.err = cmp.Or(d.err, fmt.Errorf("line %d: corrupt event of go test -json: %w", number, err))
+			d.err = cmp.Or(d.err, fmt.Errorf("line %d: corrupt event of go test -json: %w", lineNumber, err))
 		}
 		return false
 	}
@@ -47,22 +48,22 @@ func (d *demux) scan(number int, line string) bool {
 	if !known {
 		s = d.open(event.Package)
 	}
-	s.number = number
+	s.lineNumber = lineNumber
 	switch {
 	case event.Action == "output":
 		s.write(event.Output)
 	case event.Action == "start":
-		if s.flush(); known { // the same package again
-			s.close()
+		if s.flush(); known { // the package runs again, so finish its previous binary
+			s.finishWithoutStatus()
 		}
-		s.binary.started = true
+		s.binary.isFromGoTest = true
 	case event.Test != "":
 	case event.Action == "pass" || event.Action == "skip":
 		s.flush()
-		s.pass()
+		s.finishPassed()
 	case event.Action == "fail":
-		if s.flush(); !s.reported {
-			s.fail(event.Package, "")
+		if s.flush(); !s.hasReportedFailure {
+			s.finishFailed(event.Package, "")
 		}
 	}
 	return true
@@ -72,7 +73,7 @@ func (d *demux) open(pkg string) *stream {
 	if d.byPackage == nil {
 		d.byPackage = make(map[string]*stream)
 	}
-	s := &stream{scanner: scanner{out: d.out, pkg: pkg, binary: binary{started: true}}}
+	s := &stream{scanner: scanner{out: d.out, pkg: pkg, binary: binary{isFromGoTest: true}}}
 	d.byPackage[pkg], d.streams = s, append(d.streams, s)
 	return s
 }
@@ -80,7 +81,7 @@ func (d *demux) open(pkg string) *stream {
 func (d *demux) close() {
 	for _, s := range d.streams {
 		s.flush()
-		s.close()
+		s.finishWithoutStatus()
 		d.err = cmp.Or(d.err, s.err)
 	}
 }
@@ -95,6 +96,6 @@ func (s *stream) write(output string) {
 }
 
 func (s *stream) flush() {
-	s.scan(s.number, trimColour(s.partial.String()))
+	s.scan(s.lineNumber, stripEscapes(s.partial.String()))
 	s.partial.Reset()
 }

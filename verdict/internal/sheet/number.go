@@ -8,30 +8,30 @@ import (
 	"strings"
 )
 
-// ErrNotNumber is wrapped by the error for a cell that is a number in no locale.
+// ErrNotNumber is wrapped by the error for a cell that is not a number with either decimal mark.
 var ErrNotNumber = errors.New("not a number")
 
-// Notation is how a table writes numbers. Alone, "2.000" may be two or two thousand.
+// Notation is how a table writes numbers. Without it, "2.000" could mean two or two thousand.
 type Notation struct {
-	mark           string // the decimal mark, if a cell proves it
-	commaSeparated bool
+	decimalMark      string // "." or ","; empty if no cell decides it
+	isCommaSeparated bool
 }
 
-// numbers are the patterns of a number by decimal mark.
-var numbers = map[string]*regexp.Regexp{
+// numberPatterns maps each decimal mark to the pattern of a number that is written with it.
+var numberPatterns = map[string]*regexp.Regexp{
 	".": regexp.MustCompile(`^[-+]?(?:\d*|[1-9]\d{0,2}(?:[, ]\d{2,3})*[, ]\d{3})(?:\.\d*)?(?:[eE][-+]?\d+)?$`),
 	",": regexp.MustCompile(`^[-+]?(?:\d*|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d*)?(?:[eE][-+]?\d+)?$`),
 }
 
-var typography = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "'", " ", "’", " ")
+var typographyReplacer = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "'", " ", "’", " ")
 
-func parse(cell, mark string) (float64, bool) {
-	if cell = strings.TrimSpace(typography.Replace(cell)); !numbers[mark].MatchString(cell) {
+func parseNumber(cell, decimalMark string) (float64, bool) {
+	if cell = strings.TrimSpace(typographyReplacer.Replace(cell)); !numberPatterns[decimalMark].MatchString(cell) {
 		return 0, false
 	}
 	v, err := strconv.ParseFloat(strings.Map(func(c rune) rune {
 		switch c {
-		case rune(mark[0]):
+		case rune(decimalMark[0]):
 			return '.'
 		case '.', ',', ' ':
 			return -1
@@ -41,43 +41,45 @@ func parse(cell, mark string) (float64, bool) {
 	return v, err == nil
 }
 
-// Notation infers the decimal mark from the cells of numeric columns that have only one reading.
+// Notation infers the table's decimal mark from those cells of the given columns that are a number with only one
+// of the two marks. It returns an error if such cells disagree.
 func (t *Table) Notation(columns []int) (Notation, error) {
-	n, proof := Notation{commaSeparated: t.delimiter == ','}, ""
+	n, decidingCell := Notation{isCommaSeparated: t.delimiter == ','}, ""
 	for _, row := range t.Rows {
 		for _, i := range columns {
-			_, point := parse(row.Cells[i], ".")
-			_, comma := parse(row.Cells[i], ",")
+			_, validWithPoint := parseNumber(row.Cells[i], ".")
+			_, validWithComma := parseNumber(row.Cells[i], ",")
 			mark := "."
-			if comma {
+			if validWithComma {
 				mark = ","
 			}
-			if point == comma || mark == n.mark {
+			if validWithPoint == validWithComma || mark == n.decimalMark {
 				continue
 			}
 			where := fmt.Sprintf("line %d: column %s: %q", row.Line, t.Header.Cells[i], row.Cells[i])
-			if n.mark != "" {
-				return n, fmt.Errorf("%s and %s have different decimal marks: use either points or commas", where, proof)
+			if n.decimalMark != "" {
+				return n, fmt.Errorf("%s and %s have different decimal marks: use either points or commas", where, decidingCell)
 			}
-			n.mark, proof = mark, where
+			n.decimalMark, decidingCell = mark, where
 		}
 	}
 	return n, nil
 }
 
-// Parse returns the number in a cell, and an error if it has none or could be either of two.
+// Parse returns the number in cell. It returns an error if cell is not a number, or if its value depends on a decimal
+// mark that is not known.
 func (n Notation) Parse(cell string) (float64, error) {
-	point, isPoint := parse(cell, ".")
-	comma, isComma := parse(cell, ",")
+	pointValue, validWithPoint := parseNumber(cell, ".")
+	commaValue, validWithComma := parseNumber(cell, ",")
 	switch {
-	case !isPoint && !isComma:
+	case !validWithPoint && !validWithComma:
 		return 0, fmt.Errorf("%.40q is %w", cell, ErrNotNumber)
-	case !isPoint || isComma && n.mark == ",":
-		return comma, nil
-	case !isComma || point == comma || n.mark == "." || n.commaSeparated && !strings.Contains(cell, ","):
-		return point, nil
+	case !validWithPoint || validWithComma && n.decimalMark == ",":
+		return commaValue, nil
+	case !validWithComma || pointValue == commaValue || n.decimalMark == "." || n.isCommaSeparated && !strings.Contains(cell, ","):
+		return pointValue, nil
 	}
-	return 0, fmt.Errorf("%q is ambiguous (%v or %v): save the file comma-separated, with decimal points and no thousands separators", cell, point, comma)
+	return 0, fmt.Errorf("%q is ambiguous (%v or %v): save the file comma-separated, with decimal points and no thousands separators", cell, pointValue, commaValue)
 }
 
 // IsMissing reports whether a cell says that there is no value.
