@@ -10,11 +10,11 @@ import (
 // CallSite sums the events of one kind at one source line. Its slices have one element for each trace that was
 // given to [CallSites].
 type CallSite struct {
-	Call         // function and line, from the last trace that has the site
+	Call         // function and line of the site, taken from the last trace that has it
 	Event, Codec string
 	Library      bool
-	// Caller is the call that distinguishes this site from other sites on the same line. It is set only if the line
-	// is in a helper with several callers.
+	// Caller is set only if the line is in a helper function with several callers. Such a line is split into several
+	// sites, and Caller tells them apart.
 	Caller Call
 
 	// Means per message over each trace's runs. They are totals if the trace does not declare what a message is.
@@ -23,7 +23,7 @@ type CallSite struct {
 	Chains [][]Chain // call stacks of the site in each trace
 }
 
-// CallSites returns the call sites of the series that have the given path, in descending order of bytes. The
+// CallSites returns the call sites of the series whose Series.Path is path, in descending order of bytes. The
 // same call in two versions of the code is one site, even if its line has moved.
 func CallSites(traces []Record, path string) []CallSite {
 	// A siteIdentity has no line numbers, so it is the same in every version of the code.
@@ -32,7 +32,7 @@ func CallSites(traces []Record, path string) []CallSite {
 		library                        bool
 	}
 	isSharedHelper := sharedHelpers(traces, path)
-	forks := forksOf(traces, path)
+	forks := forksOf(traces, path) // the points at which the call stacks of one source line diverge
 	var all []*CallSite
 	byIdentity := make(map[siteIdentity][]*CallSite)
 	for i, r := range traces {
@@ -59,8 +59,8 @@ func CallSites(traces []Record, path string) []CallSite {
 			key := siteLines{siteIdentity{c.Event, c.Codec, c.Site, c.Caller.Function, c.Library}, c.Line, c.Caller.Line}
 			site := byLines[key]
 			if site == nil {
-				// Match the first site with this identity that has no events of trace i yet. The chains are sorted by
-				// line, so such sites are matched in source order.
+				// Reuse the first site with this identity that has no events from trace i yet. The chains are sorted by
+				// line, so the first such line of this trace is paired with the first of an earlier trace, and so on.
 				unmatched := slices.IndexFunc(byIdentity[key.siteIdentity], func(s *CallSite) bool {
 					return s.Count[i] == 0
 				})
@@ -91,9 +91,10 @@ func CallSites(traces []Record, path string) []CallSite {
 	return sites
 }
 
-// SplitByPackage groups traces for display. If one trace has the given path in several packages, it returns a
-// group for each package, with every trace narrowed to that package. Otherwise it returns the traces as a
-// single group, so that different programs are shown side by side. In a trace, the scenario is the package.
+// SplitByPackage groups traces for display. If one trace has runs with the given Series.Path in several Go packages,
+// it returns a group for each package, in which every trace has only that package's runs. Otherwise it returns the
+// traces as a single group, so that different programs are shown side by side. The package of a traced run is its
+// Series.Scenario.
 func SplitByPackage(traces []Record, path string) (parts [][]Record) {
 	var scenarios []string
 	hasSeveralPackages := false
@@ -119,7 +120,8 @@ func SplitByPackage(traces []Record, path string) (parts [][]Record) {
 	return parts
 }
 
-// sharedHelpers returns the set of {event, function} pairs in which a line of the function has several callers.
+// sharedHelpers returns a set of {event, function name} pairs. A pair is in the set if, within one trace, the same line
+// of the function causes the event for more than one caller.
 func sharedHelpers(traces []Record, path string) map[[2]string]bool {
 	shared := make(map[[2]string]bool)
 	for _, r := range traces {

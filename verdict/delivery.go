@@ -11,12 +11,13 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// Effects is a metric of bench inbox and bench sustained: the committed effects per distinct accepted message. It
-// is stored as a sample, but is exact. Any value other than 1 means a lost or duplicated effect.
+// Effects is a metric of the commands msgpath bench inbox and bench sustained: the number of database rows that
+// handlers have committed (effects) per distinct accepted message. It is stored as a sample, but has no noise. Any
+// value other than 1 means a lost or duplicated effect.
 const Effects = "effects/msg"
 
-// readDelivery reads results of bench inbox or bench sustained. Each scenario becomes two
-// series, with the paths accept and worker.
+// readDelivery reads results of bench inbox or bench sustained. Each scenario becomes two series: the path "accept"
+// has the figures for accepting messages, and the path "worker" those for processing them.
 func readDelivery(text []byte) (r Record, err error) {
 	results, err := inbox.Read(text)
 	if err != nil {
@@ -36,7 +37,7 @@ func readDelivery(text []byte) (r Record, err error) {
 type deliveryBuilder struct {
 	Record
 	lastRunNumber map[Series]int
-	problems      string // failed checks of the result being added; a single one invalidates all its runs
+	failedChecks  string // failed checks of the result being added; if there is one, all its runs are invalid
 	err           error
 }
 
@@ -44,7 +45,7 @@ func (d *deliveryBuilder) addBaseline(b inbox.Baseline) {
 	m := b.Metadata
 	d.MeasuredAt = b.MeasuredAt
 	d.Limitations = b.Limitations
-	d.problems = strings.Join(b.Problems(), "; ")
+	d.failedChecks = strings.Join(b.Problems(), "; ")
 	d.setConditions(m.Environment, b.PackageVersion, fmt.Sprintf("%d messages of %d bytes, %d callers, %d workers",
 		m.IterationsPerScenario, m.PayloadBytes, m.AcceptConcurrency, m.WorkerConcurrency))
 	if len(b.Scenarios) == 0 {
@@ -70,11 +71,12 @@ func (d *deliveryBuilder) addSustained(s inbox.Sustained) {
 	m := s.Metadata
 	scheduledMessages := 0
 	if len(s.Scenarios) > 0 {
-		scheduledMessages = s.Scenarios[0].Target // the schedules of later scenarios depend on the measured drain rate
+		// Use the first scenario, because the schedules of later ones depend on the measured drain rate.
+		scheduledMessages = s.Scenarios[0].Target
 	}
 	d.MeasuredAt = s.MeasuredAt
 	d.Limitations = s.Limitations
-	d.problems = strings.Join(s.Problems(), "; ")
+	d.failedChecks = strings.Join(s.Problems(), "; ")
 	d.setConditions(m.Environment, s.PackageVersion, fmt.Sprintf(
 		"%d scheduled messages of %d bytes, %d retained, %d workers",
 		scheduledMessages, m.PayloadBytes, m.RetainedReceipts, m.WorkerConcurrency))
@@ -100,7 +102,7 @@ func (d *deliveryBuilder) addSustained(s inbox.Sustained) {
 }
 
 // setConditions sets the record's settings and environment. All runs of a file must share them, so it sets d.err
-// if they make the new runs incomparable with those already added.
+// if the new values differ from the earlier ones in a way that [OtherCondition] reports.
 func (d *deliveryBuilder) setConditions(e inbox.Environment, version, workload string) {
 	database := "SQLite"
 	if e.Postgres != "" {
@@ -111,8 +113,9 @@ func (d *deliveryBuilder) setConditions(e inbox.Environment, version, workload s
 	d.Environment = map[string]string{
 		"go": e.Go, "goos": e.Platform, "goarch": e.Arch, "cpu": e.CPUModel, "cores": strconv.Itoa(e.HostLogicalCPUs), "commit": version,
 	}
-	if other := OtherCondition(&earlier, &d.Record); other != "" && len(d.Runs) > 0 {
-		d.err = fmt.Errorf("runs differ in %s (%q and %q): keep them in separate files", other, earlier.Condition(other), d.Condition(other))
+	if differingKey := OtherCondition(&earlier, &d.Record); differingKey != "" && len(d.Runs) > 0 {
+		d.err = fmt.Errorf("runs differ in %s (%q and %q): keep them in separate files",
+			differingKey, earlier.Condition(differingKey), d.Condition(differingKey))
 	}
 }
 
@@ -120,25 +123,28 @@ func (d *deliveryBuilder) startRun(scenario, path string) {
 	series := Series{strings.Join(strings.Fields(scenario), "_"), path}
 	d.lastRunNumber[series]++
 	d.Runs = append(d.Runs, Run{
-		Series: series, Number: d.lastRunNumber[series], Format: string(format.Inbox), Unusable: d.problems,
+		Series: series, Number: d.lastRunNumber[series], Format: string(format.Inbox), Unusable: d.failedChecks,
 	})
 }
 
-func (d *deliveryBuilder) addSample(metric string, at, value float64) {
+func (d *deliveryBuilder) addSample(metric string, percentile, value float64) {
 	run := d.Runs[len(d.Runs)-1]
-	d.Samples = append(d.Samples, Sample{Series: run.Series, Metric: metric, Run: run.Number, At: at, Value: value})
+	d.Samples = append(d.Samples, Sample{
+		Series: run.Series, Metric: metric, Run: run.Number,
+		At: percentile, Value: value,
+	})
 }
 
-// addRatio adds the sample a/b. If b is 0 it adds nothing, so the metric is n/a.
-func (d *deliveryBuilder) addRatio(metric string, a, b float64) {
-	if b != 0 {
-		d.addSample(metric, 0, a/b)
+// addRatio adds the sample numerator/denominator. If the denominator is 0 it adds nothing, so the metric is n/a.
+func (d *deliveryBuilder) addRatio(metric string, numerator, denominator float64) {
+	if denominator != 0 {
+		d.addSample(metric, 0, numerator/denominator)
 	}
 }
 
 func (d *deliveryBuilder) addLatency(metric string, milliseconds inbox.Latency) {
 	for _, key := range slices.Sorted(maps.Keys(milliseconds)) {
-		name, at := cutPercentile(metric + " " + key)
-		d.addSample(name, at, milliseconds[key]/1e3)
+		name, percentile := cutPercentile(metric + " " + key)
+		d.addSample(name, percentile, milliseconds[key]/1e3)
 	}
 }

@@ -12,10 +12,15 @@
 // Sums, medians and percentages are computed on demand and never stored.
 //
 // [Read] accepts the results of msgpath bench, lock files, traces, CSV, and the output of any go test -bench.
-// The "published baseline" is the benchmark result that logos-delivery has published. A lock file stores the
-// facts of a record without its times. A trace is what msgpath trace records of a running program. It has one of
-// four format versions, called format 1 to 4. The "base" is the version of the code that a change is compared with.
 //
-// The package measures nothing and starts no goroutine. Of msgpath's own relay, it knows only the names of the
-// scenarios and paths.
+// Terms used in this package:
+//
+//   - The published baseline is the benchmark result that the project logos-delivery has published.
+//   - A lock file, or lock, stores the facts of a record without its times.
+//   - A trace is what msgpath trace records of a running program. It has one of four format versions, called format
+//     1 to 4.
+//   - The base is the version of the code that a change is compared with.
+//
+// The package measures nothing and starts no goroutine. It does not depend on msgpath's own relay, except that it knows
+// the names of the relay's scenarios and paths.
 package verdict

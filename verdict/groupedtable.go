@@ -10,7 +10,7 @@ import (
 // groupedTable is a table for a terminal with a heading above each group of rows.
 type groupedTable struct {
 	head        []string
-	textColumns int // number of leading columns that are aligned left; the first two are a function and its position
+	textColumns int // number of left-aligned leading columns; the first two hold a function and its source position
 	rows        [][]string
 	groups      []string // groups[i] is the heading of the group of rows[i]
 }
@@ -19,8 +19,8 @@ func (t *groupedTable) add(group string, row []string) {
 	t.rows, t.groups = append(t.rows, row), append(t.groups, group)
 }
 
-// String renders the table. It shortens function names and source positions step by step, until the table fits 100
-// columns. Steps 0 to 7 only shorten names. Steps 8 to 15 also drop the directories from the positions.
+// String renders the table. It tries up to 16 ever narrower layouts, and stops at the first that fits 100 columns.
+// Steps 0 to 7 shorten only the function names. Steps 8 to 15 also drop the directories from the source positions.
 func (t *groupedTable) String() string {
 	var lines []string
 	for step := range 16 {

@@ -17,13 +17,13 @@ const (
 // Patterns for the lines of the harness, which may follow a prefix that a CI log has added. The harness prints the
 // header once, and then for each scenario some text and a row that begins with "CSV,".
 var (
-	harnessRow    = regexp.MustCompile(`(?m)(?:^|[ \t])CSV,(.*,\d+,.*)$`)
-	harnessHeader = regexp.MustCompile(`(?:^|[ \t])(?:CSV,)?(scenario,msgs,.*)`)
-	harnessLoss   = regexp.MustCompile(`WARNING (\S+): only (\d+)/(\d+) messages received`)
+	harnessRow         = regexp.MustCompile(`(?m)(?:^|[ \t])CSV,(.*,\d+,.*)$`)
+	harnessHeader      = regexp.MustCompile(`(?:^|[ \t])(?:CSV,)?(scenario,msgs,.*)`)
+	harnessLossWarning = regexp.MustCompile(`WARNING (\S+): only (\d+)/(\d+) messages received`)
 )
 
-// harnessTable returns the CSV in the output of the harness, with every row at its original line number. If text is
-// not such output, harnessTable returns it unchanged and false.
+// harnessTable extracts the CSV from the output of the harness. It replaces all other lines with empty ones, so that
+// each row keeps its line number. If text is not such output, harnessTable returns it unchanged and false.
 func harnessTable(text string) (table string, found bool) {
 	if !strings.Contains(text, "CSV,") || !harnessRow.MatchString(text) {
 		return text, false
@@ -40,12 +40,13 @@ func harnessTable(text string) (table string, found bool) {
 	return out.String(), true
 }
 
-// applyHarnessLog corrects the run numbers and the validity of rows from the text around them in log. A log may
-// have several executions of the harness, each of which numbers its runs from 1. And a row alone does not show that
-// its run is invalid: after a timeout, the column msgs is the number of messages that arrived.
+// applyHarnessLog corrects the run numbers of rows and marks invalid runs, using the other lines of the harness's log.
+// The numbers need correcting because a log may have several executions of the harness, each of which numbers its runs
+// from 1. A row alone does not show that its run lost messages: after a timeout, the column msgs simply has the number
+// of messages that arrived.
 func applyHarnessLog(log string, rows []row) error {
 	lastRun := make(map[Series]int)
-	firstLineByTable := make(map[string]int) // the line at which each execution begins, by the execution's CSV
+	firstLineByTable := make(map[string]int) // maps the CSV text of each execution to the execution's first line
 	remaining := rows
 	firstLine := 1
 	allFinished := true
@@ -78,7 +79,8 @@ func applyHarnessLog(log string, rows []row) error {
 	return nil
 }
 
-// renumberRuns shifts the run numbers of rows so that they follow lastRun of their series, and updates lastRun.
+// renumberRuns adds to each row's run number the highest number that its series has had so far, which is in lastRun.
+// It then updates lastRun.
 func renumberRuns(rows []row, lastRun map[Series]int) {
 	for i := range rows {
 		rows[i].run += lastRun[rows[i].Series]
@@ -91,7 +93,7 @@ func renumberRuns(rows []row, lastRun map[Series]int) {
 // markLosses marks as invalid the rows of one execution for which the harness has warned of lost messages.
 func markLosses(rows []row, execution string) {
 	lossByScenario := make(map[string]string)
-	for _, m := range harnessLoss.FindAllStringSubmatch(execution, -1) {
+	for _, m := range harnessLossWarning.FindAllStringSubmatch(execution, -1) {
 		lossByScenario[m[1]] = "only " + m[2] + " of " + m[3] + " messages arrived"
 	}
 	for i, r := range rows {

@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
-// Headline summarises the work per message of a traced series: "relay: 2,050 messages of 65.0 kB, each decoded
-// 6 times, hashed 5 times and encoded once." It returns "" if no run is valid.
+// Headline summarises the work per message of the traced series whose Series.Path is path: "relay: 2,050 messages of
+// 65.0 kB, each decoded 6 times, hashed 5 times and encoded once." It returns "" if no run is valid.
 func (r *Record) Headline(path string) string {
 	runs := r.validRunsWithPath(path)
 	if len(runs) == 0 {
@@ -48,19 +48,20 @@ func (r *Record) Headline(path string) string {
 	return text
 }
 
-// describeWorkPerMessage returns a clause such as ", each decoded twice and hashed once". It leaves out costs, which
-// are allocations and system calls.
+// describeWorkPerMessage returns a clause such as ", each decoded twice and hashed once". It leaves out allocations and
+// system calls (the "costs"), which describeCostsPerMessage describes.
 func (x *Index) describeWorkPerMessage(run Run) string {
 	var phrases []string
-	copies := ""
-	isSteady := x.formatOf(run).HasSteadyCounts()
+	copiesClause := ""
+	hasSteadyCounts := x.formatOf(run).HasSteadyCounts()
 	for _, kind := range event.All() {
 		count := unit.RoundEvents(Median(x.Values(run.Series, kind.CountMetric(), Where{})))
 		switch {
 		case !(count > 0) || kind.IsCost():
-		case kind == event.Copy && isSteady: // give the bytes too, because most copies are of only a part of a message
+		case kind == event.Copy && hasSteadyCounts: // give the bytes too, because most copies are of part of a message
 			bytes := Median(x.Values(run.Series, kind.BytesMetric(), Where{}))
-			copies = fmt.Sprintf(" with %s in %s", FormatValue("bytes", bytes), formatCount(count, "copy", "copies"))
+			copiesClause = fmt.Sprintf(" with %s in %s",
+				FormatValue("bytes", bytes), formatCount(count, "copy", "copies"))
 		case count == 1:
 			phrases = append(phrases, kind.Participle()+" once")
 		case count == 2:
@@ -70,13 +71,13 @@ func (x *Index) describeWorkPerMessage(run Run) string {
 		}
 	}
 	switch {
-	case len(phrases) > 0 && copies != "":
-		return ", each " + sentenceList(phrases) + "," + copies
+	case len(phrases) > 0 && copiesClause != "":
+		return ", each " + sentenceList(phrases) + "," + copiesClause
 	case len(phrases) > 0:
 		return ", each " + sentenceList(phrases)
-	case copies != "":
-		return ", each" + copies
-	case isSteady:
+	case copiesClause != "":
+		return ", each" + copiesClause
+	case hasSteadyCounts:
 		return ", with no event"
 	}
 	return ""
@@ -103,8 +104,8 @@ func (x *Index) describeCostsPerMessage(run Run) string {
 	return " Each takes " + sentenceList(costs) + "."
 }
 
-// describeTotals returns a phrase such as "1.00 MB decoded (500 events) and 300 B copied (2 events)", for a run that
-// does not declare what a message is.
+// describeTotals returns a phrase such as "1.00 MB decoded (500 events) and 300 B copied (2 events)". It is for a run
+// in which the user has not declared what counts as one message.
 func (r *Record) describeTotals(run Run) string {
 	count, bytes := make(map[string]float64), make(map[string]float64)
 	for _, c := range r.Chains {
@@ -123,11 +124,11 @@ func (r *Record) describeTotals(run Run) string {
 }
 
 // formatCount returns n followed by the singular or plural noun, such as "1 copy" or "3 copies".
-func formatCount(n float64, one, many string) string {
+func formatCount(n float64, singular, plural string) string {
 	if n == 1 {
-		return "1 " + one
+		return "1 " + singular
 	}
-	return FormatValue("copies/msg", n) + " " + many
+	return FormatValue("copies/msg", n) + " " + plural
 }
 
 // sentenceList joins words as in "a, b and c".

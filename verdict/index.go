@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Index answers the lookups of a [Record] without scanning it, so that a loop over all series
-// or sites takes linear time. The record must not change while its index is in use, and the
-// slices that an Index returns must not be modified.
+// Index has the lookup methods of a [Record], but does not scan the whole record on each call, so that a loop over all
+// series or sites takes linear time. The record must not change while its index is in use, and the slices that an Index
+// returns must not be modified.
 type Index struct {
 	*Record
 	bySeries map[Series]*Record
@@ -23,8 +23,9 @@ type runRows struct {
 	samples []Sample
 }
 
-// maxScannedRows is the most facts or samples of one run that are scanned instead of indexed. A file of thousands
-// of benchmarks has only such short runs, and a map entry for each row would take more memory than the record.
+// maxScannedRows is the largest number of facts, or of samples, in one run for which a lookup scans them instead of
+// using a map. In a file of thousands of benchmarks every run has this few rows, and a map entry for each row would
+// take more memory than the record.
 const maxScannedRows = 32
 
 // siteKey selects the facts of an event in a run: those at one site, or those at all sites if site is "".
@@ -41,7 +42,7 @@ type sampleKey struct {
 	at     float64
 }
 
-// lookup is the source from which metrics are computed: a Record, which scans its lists, or an Index.
+// lookup has the methods that valuesIn and valueIn need to compute a metric. Record and Index both implement it.
 type lookup interface {
 	RunsOf(of Series) []Run
 	Sample(run Run, metric string, at float64) float64
@@ -54,32 +55,32 @@ func (r *Record) Index() *Index {
 		Record: r, bySeries: make(map[Series]*Record), byRun: make(map[runKey]runRows, len(r.Runs)),
 		facts: make(map[siteKey][]Fact), samples: make(map[sampleKey]float64), lines: make(map[Place][]string, len(r.Lines)),
 	}
-	part := func(s Series) *Record {
+	recordOf := func(s Series) *Record {
 		if x.bySeries[s] == nil {
 			x.bySeries[s] = r.withoutRows()
 		}
 		return x.bySeries[s]
 	}
 	for i, run := range r.Runs {
-		p := part(run.Series)
+		p := recordOf(run.Series)
 		p.Runs = appendSharing(p.Runs, r.Runs, i)
 	}
 	for i, f := range r.Facts {
-		p := part(f.Series)
+		p := recordOf(f.Series)
 		rows := x.byRun[runKey{f.Series, f.Run}]
 		p.Facts = appendSharing(p.Facts, r.Facts, i)
 		rows.facts = appendSharing(rows.facts, r.Facts, i)
 		x.byRun[runKey{f.Series, f.Run}] = rows
 	}
 	for i, s := range r.Samples {
-		p := part(s.Series)
+		p := recordOf(s.Series)
 		rows := x.byRun[runKey{s.Series, s.Run}]
 		p.Samples = appendSharing(p.Samples, r.Samples, i)
 		rows.samples = appendSharing(rows.samples, r.Samples, i)
 		x.byRun[runKey{s.Series, s.Run}] = rows
 	}
 	for _, rows := range x.byRun {
-		x.indexLongRun(rows)
+		x.indexRowsIfMany(rows)
 	}
 	for _, l := range slices.Backward(r.Lines) {
 		x.lines[l.Place] = l.At
@@ -96,8 +97,9 @@ func appendSharing[T any](part, all []T, i int) []T {
 	return append(part, all[i])
 }
 
-// indexLongRun indexes the facts and the samples of a run, each only if there are too many to scan.
-func (x *Index) indexLongRun(rows runRows) {
+// indexRowsIfMany adds the facts of a run to x.facts if there are more than maxScannedRows, and likewise its samples
+// to x.samples.
+func (x *Index) indexRowsIfMany(rows runRows) {
 	if len(rows.facts) > maxScannedRows {
 		for _, f := range rows.facts {
 			key := siteKey{f.Series, f.Run, f.Event, ""}
@@ -109,18 +111,18 @@ func (x *Index) indexLongRun(rows runRows) {
 		}
 	}
 	if len(rows.samples) > maxScannedRows {
-		// Backwards, so that the first of duplicates wins, as it does in a scan.
+		// Go backwards, so that the first of several samples with the same key wins, as it does in Record.Sample.
 		for _, s := range slices.Backward(rows.samples) {
 			x.samples[sampleKey{s.Series, s.Run, s.Metric, s.At}] = s.Value
 		}
 	}
 }
 
-// withoutRows returns a shallow copy of r without the lists whose rows belong to a series.
+// withoutRows returns a shallow copy of r without the lists that hold data by series, such as Runs and Facts.
 func (r *Record) withoutRows() *Record {
-	h := *r
-	h.Runs, h.Facts, h.Samples, h.Lines, h.Findings, h.Chains, h.Startup = nil, nil, nil, nil, nil, nil, nil
-	return &h
+	out := *r
+	out.Runs, out.Facts, out.Samples, out.Lines, out.Findings, out.Chains, out.Startup = nil, nil, nil, nil, nil, nil, nil
+	return &out
 }
 
 // Has reports whether a series has a run, valid or not.
@@ -171,7 +173,9 @@ func (x *Index) FactsBehind(run Run, metric string, where Where) (facts []Fact, 
 	key := siteKey{run.Series, run.Number, eventOf(metric).String(), where.Site}
 	candidates := x.facts[key]
 	if where.Site != "" && where.Site != "-" {
-		key.site = "-" // include totals (site "-"): if there is one, the count at a single site is unknown
+		// Include the facts with the site "-", which are totals over all sites. If there is one, selectFacts reports
+		// that the count at a single site is unknown.
+		key.site = "-"
 		candidates = slices.Concat(candidates, x.facts[key])
 	}
 	return selectFacts(candidates, run, metric, where)

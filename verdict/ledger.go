@@ -29,33 +29,35 @@ var majorVersion = regexp.MustCompile(`/v\d+$`)
 // String returns the function and its line, as "relay.(*Topic).validate (relay/validate.go:86)".
 func (c Call) String() string { return fmt.Sprintf("%s (%s)", c.Function, ShortLine(c.Line)) }
 
-// Reason explains why the work is redundant. Reports group findings with the same reason under it.
+// Reason explains why the work is redundant. Reports use it as the heading above all findings with that reason.
 func (f Finding) Reason() string {
-	earlier := event.Of(f.Did)
-	done := event.Of(f.Event).Participle()
-	did := earlier.Participle()
+	otherEvent := event.Of(f.Did)
+	participle := event.Of(f.Event).Participle()
+	otherParticiple := otherEvent.Participle()
 	switch {
 	case f.Kind == OneField:
 		return "Decoded whole, to read one field: " + f.Field
-	case f.Kind == ForHash && earlier == event.Verify:
+	case f.Kind == ForHash && otherEvent == event.Verify:
 		return fmt.Sprintf("Encoded only to check a signature, in %s", f.Other)
 	case f.Kind == ForHash:
-		return fmt.Sprintf("Encoded to be %s in %s, and needless unless the bytes are sent or stored too", did, f.Other)
-	case f.Kind == Reencoded && earlier != event.Encode:
-		return fmt.Sprintf("Encoded again, though the bytes were there: %s had %s them", f.Other, did)
+		return fmt.Sprintf("Encoded to be %s in %s, and needless unless the bytes are sent or stored too",
+			otherParticiple, f.Other)
+	case f.Kind == Reencoded && otherEvent != event.Encode:
+		return fmt.Sprintf("Encoded again, though the bytes were there: %s had %s them", f.Other, otherParticiple)
 	}
-	done = strings.ToUpper(done[:1]) + done[1:]
+	participle = strings.ToUpper(participle[:1]) + participle[1:]
 	if f.At == f.Other {
-		return done + " more than once by the same line"
+		return participle + " more than once by the same line"
 	}
-	return fmt.Sprintf("%s again, after %s", done, f.Other)
+	return fmt.Sprintf("%s again, after %s", participle, f.Other)
 }
 
-// isGroupedByCodec reports whether the ledger groups the call sites of an event by codec. For a copy, an allocation or
-// a system call, Codec names no codec but says how the event came about, such as "growth".
+// isGroupedByCodec reports whether the report groups the call sites of an event by codec. It does not for copies,
+// allocations and system calls, whose Codec field is not a codec but says how the event came about, such as "growth".
 func isGroupedByCodec(kind event.Kind) bool { return kind != event.Copy && !kind.IsCost() }
 
-// ledger builds the text report of one trace, or of several side by side. See [WriteLedger].
+// ledger builds the text report of one trace, or of several side by side. See [WriteLedger]. A parameter of its methods
+// that is called path is a Series.Path, and selects the series to report on.
 type ledger struct {
 	names   []string // names[i] labels traces[i]
 	traces  []Record
@@ -87,7 +89,7 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 	}
 	hiddenPaths := 0
 	for i, path := range paths {
-		if i > 0 && !all && !l.isWorthShowing(path) {
+		if i > 0 && !all && !l.isShownByDefault(path) {
 			hiddenPaths++
 			continue
 		}
@@ -125,23 +127,24 @@ func (l *ledger) writePath(path string) {
 	}
 }
 
-// isWorthShowing reports whether to show the series with the given path without showAll. In format 1, the series
-// after the first describe buffers other than the messages, and are shown only if they have a finding.
-func (l *ledger) isWorthShowing(path string) bool {
+// isShownByDefault reports whether the series with the given path is shown even without showAll. In a trace of format
+// 1, the series after the first describe buffers other than the messages, and are shown only if they have a finding.
+func (l *ledger) isShownByDefault(path string) bool {
 	return slices.ContainsFunc(l.traces, func(r Record) bool {
 		return r.HasUnits() || slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Path == path })
 	})
 }
 
-// These limits make a report fit on one screen. maxShownMinorSites applies separately to four groups of call sites:
-// the program's own copies, its own allocations, allocations in libraries, and other events in libraries.
+// These limits make a report fit on one screen. maxShownMinorSites applies separately to each of four groups of less
+// important call sites: the program's own copies, its own allocations, allocations in libraries, and other events in
+// libraries.
 const (
 	maxShownFindings   = 12
 	maxShownMinorSites = 10
 )
 
-// minCountPerMessage is the number of events per message below which a call site or a caller is rare. The ledger
-// hides a rare call site if it also has few bytes, and forksOf ignores a rare caller.
+// minCountPerMessage is the number of events per message below which a call site or a caller counts as rare. The report
+// hides a rare call site if it also has under 1 % of the bytes of the largest site. forksOf ignores rare callers.
 const minCountPerMessage = 0.1
 
 // writeFindings writes the redundant work of a series, the most expensive first.
@@ -162,12 +165,14 @@ func (l *ledger) writeFindings(path string) {
 				acceptedIDs[f.ID] = true
 				continue
 			}
-			at := slices.IndexFunc(found, func(old row) bool { return f.matches(old.Finding) && old.bytes[i] == 0 })
-			if at < 0 {
-				at = len(found)
+			rowIndex := slices.IndexFunc(found, func(old row) bool {
+				return f.matches(old.Finding) && old.bytes[i] == 0
+			})
+			if rowIndex < 0 {
+				rowIndex = len(found)
 				found = append(found, row{f, make([]float64, len(l.traces)), make([]float64, len(l.traces))})
 			}
-			found[at].bytes[i], found[at].seconds[i] = f.Bytes, f.Seconds
+			found[rowIndex].bytes[i], found[rowIndex].seconds[i] = f.Bytes, f.Seconds
 		}
 	}
 	omitted := 0
@@ -180,13 +185,13 @@ func (l *ledger) writeFindings(path string) {
 	if len(l.traces) == 1 {
 		t.head = []string{"redundant work, " + l.unitLabel(path), "", "", "bytes", "time"}
 	}
-	var reasons, ids []string
+	var reasons, unacceptedIDs []string
 	for _, f := range found {
 		if !slices.Contains(reasons, f.Reason()) {
 			reasons = append(reasons, f.Reason())
 		}
-		if !slices.Contains(ids, f.ID) && !f.Accepted && f.ID != "" && f.bytes[len(l.traces)-1] > 0 {
-			ids = append(ids, f.ID)
+		if !slices.Contains(unacceptedIDs, f.ID) && !f.Accepted && f.ID != "" && f.bytes[len(l.traces)-1] > 0 {
+			unacceptedIDs = append(unacceptedIDs, f.ID)
 		}
 	}
 	for _, reason := range reasons {
@@ -210,10 +215,10 @@ func (l *ledger) writeFindings(path string) {
 	if omitted > 0 {
 		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", omitted)
 	}
-	if len(ids) > 0 {
+	if len(unacceptedIDs) > 0 {
 		l.out.WriteString("If that is intended, list it under accept in msgpath-trace.yaml:\n")
 	}
-	for _, id := range ids {
+	for _, id := range unacceptedIDs {
 		fmt.Fprintf(&l.out, "  - finding: %s\n", escape.Line(id))
 	}
 	if len(acceptedIDs) > 0 {
@@ -249,16 +254,18 @@ func (f Finding) Often() string {
 	return strings.Join(notes, ", ")
 }
 
-// writeCallSites writes the table of events by call site. series is a Series.Path. With showAll, the call stacks
-// follow the table.
-func (l *ledger) writeCallSites(series string) {
-	t := groupedTable{head: append([]string{"call site, " + l.unitLabel(series), "", "via"}, l.names...), textColumns: 3}
-	if len(l.traces) == 1 {
-		t.head = []string{"call site, " + l.unitLabel(series), "", "via", "events", "bytes", "time"}
-	} else {
-		l.addTotals(&t, series)
+// writeCallSites writes the table of events by call site. With showAll, the call stacks follow the table.
+func (l *ledger) writeCallSites(seriesPath string) {
+	t := groupedTable{
+		head:        append([]string{"call site, " + l.unitLabel(seriesPath), "", "via"}, l.names...),
+		textColumns: 3,
 	}
-	sites, hidden := l.shownSites(series)
+	if len(l.traces) == 1 {
+		t.head = []string{"call site, " + l.unitLabel(seriesPath), "", "via", "events", "bytes", "time"}
+	} else {
+		l.addTotals(&t, seriesPath)
+	}
+	sites, hidden := l.shownSites(seriesPath)
 	for _, c := range sites {
 		group, note := strings.TrimSpace(c.Event+" "+c.Codec), ""
 		if !isGroupedByCodec(event.Of(c.Event)) {
@@ -347,7 +354,7 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 	sites = CallSites(l.traces, path)
 	if !l.showAll {
 		minCount := minCountPerMessage
-		minorShown := make(map[[2]bool]int)
+		shownMinorSites := make(map[[2]bool]int)
 		if runs := l.traces[0].validRunsWithPath(path); len(runs) > 0 {
 			minCount *= float64(max(runs[0].Estimated, 1))
 		}
@@ -358,13 +365,13 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 			kind := event.Of(c.Event)
 			isMinor := c.Library || kind == event.Copy || kind == event.Alloc
 			group := [2]bool{c.Library, kind == event.Alloc}
-			if isSmall || isMinor && minorShown[group] >= maxShownMinorSites {
+			if isSmall || isMinor && shownMinorSites[group] >= maxShownMinorSites {
 				hidden++
 				continue
 			}
 			sites = append(sites, c)
 			if isMinor {
-				minorShown[group]++
+				shownMinorSites[group]++
 			}
 		}
 	}
@@ -390,7 +397,8 @@ func (l *ledger) writeChains(chains []Chain, factor float64, suffix string) {
 	}
 }
 
-// writeStartup writes the total start-up work of the only trace. The figures per message do not include that work.
+// writeStartup writes the total start-up work, which the figures per message do not include. l must have exactly one
+// trace.
 func (l *ledger) writeStartup(path string) {
 	run := l.traces[0].validRunsWithPath(path)[0]
 	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool {

@@ -10,8 +10,9 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/format"
 )
 
-// These patterns match the names that a lock file escapes with a leading backslash. Unescaped, they would be read as
-// a comment, an unreached site or an empty path. A name that already looks escaped gets one more backslash.
+// These patterns match the scenarios and paths that a lock file escapes with a leading backslash. Without it, the
+// scenario "#x" would start a comment, the scenario "unreached" would start the line of a site without events, and the
+// path "-" would be read as the empty path. A name that already looks escaped gets one more backslash.
 var (
 	reservedScenario = regexp.MustCompile(`^\\*(#|unreached$)`)
 	reservedPath     = regexp.MustCompile(`^\\*-$`)
@@ -45,8 +46,9 @@ func parseLockSeries(scenario, path string) Series {
 	return Series{scenario, path}
 }
 
-// formatPrefix begins the line of a lock file that names the format in which the counts were measured. Each series
-// with a different format has a line of its own, with its scenario and path after the format.
+// formatPrefix begins the lines of a lock file that name the format of the results from which it was written. The first
+// such line gives the default, as in "# format: bench". Each series with a different format has a line of its own, with
+// its scenario and path after the format.
 const formatPrefix = "# format: "
 
 // formatLines returns a lock file's lines that begin with formatPrefix. The indexed record must have a run.
@@ -67,7 +69,7 @@ func formatLines(index *Index) string {
 	return lines
 }
 
-// lockFormats holds the formats that a lock file names. The lock of an earlier release names none.
+// lockFormats holds the formats that a lock file names. A lock file from an earlier release names none.
 type lockFormats struct {
 	defaultFormat format.Format
 	overrides     map[Series]format.Format
