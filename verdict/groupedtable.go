@@ -16,7 +16,8 @@ type groupedTable struct {
 }
 
 func (t *groupedTable) add(group string, row []string) {
-	t.rows, t.groups = append(t.rows, row), append(t.groups, group)
+	t.rows = append(t.rows, row)
+	t.groups = append(t.groups, group)
 }
 
 // String renders the table. It tries up to 16 ever narrower layouts, and stops at the first that fits 100 columns.

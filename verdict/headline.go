@@ -17,10 +17,12 @@ func (r *Record) Headline(path string) string {
 	}
 	x := r.Index()
 	run := runs[0]
-	name, subject := run.Scenario, "messages"
+	name := run.Scenario
+	subject := "messages"
 	switch {
 	case run.Unit == UnitIteration:
-		name, subject = run.Name(), "iterations"
+		name = run.Name()
+		subject = "iterations"
 	case run.Unit == UnitEstimate && run.Estimated == 0 && len(r.Chains)+len(r.Facts) == 0:
 		return name + ": no event was recorded."
 	case path != Messages:

@@ -121,7 +121,13 @@ func (x *Index) indexRowsIfMany(rows runRows) {
 // withoutRows returns a shallow copy of r without the lists that hold data by series, such as Runs and Facts.
 func (r *Record) withoutRows() *Record {
 	out := *r
-	out.Runs, out.Facts, out.Samples, out.Lines, out.Findings, out.Chains, out.Startup = nil, nil, nil, nil, nil, nil, nil
+	out.Runs = nil
+	out.Facts = nil
+	out.Samples = nil
+	out.Lines = nil
+	out.Findings = nil
+	out.Chains = nil
+	out.Startup = nil
 	return &out
 }
 

@@ -111,7 +111,8 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 // also writes the start-up work.
 func (l *ledger) writePath(path string) {
 	for i, r := range l.traces {
-		if headline := r.Headline(path); len(l.traces) == 1 {
+		headline := r.Headline(path)
+		if len(l.traces) == 1 {
 			l.out.WriteString(Wrap("", "  ", headline) + "\n")
 		} else if headline != "" {
 			l.out.WriteString(Wrap("", "  ", "["+l.names[i]+"] "+headline))
@@ -267,9 +268,11 @@ func (l *ledger) writeCallSites(seriesPath string) {
 	}
 	sites, hidden := l.shownSites(seriesPath)
 	for _, c := range sites {
-		group, note := strings.TrimSpace(c.Event+" "+c.Codec), ""
+		group := strings.TrimSpace(c.Event + " " + c.Codec)
+		note := ""
 		if !isGroupedByCodec(event.Of(c.Event)) {
-			group, note = c.Event, c.Codec
+			group = c.Event
+			note = c.Codec
 		}
 		if c.Library {
 			group += ", in libraries"
@@ -425,7 +428,9 @@ func (l *ledger) writeLimitations() {
 	var notes []string
 	for i, r := range l.traces {
 		for _, run := range r.Runs {
-			if cpuTime, recording := r.Sample(run, CPUTime, 0), r.Sample(run, TraceTime, 0); cpuTime > 0 && recording > 0 {
+			cpuTime := r.Sample(run, CPUTime, 0)
+			recording := r.Sample(run, TraceTime, 0)
+			if cpuTime > 0 && recording > 0 {
 				note := fmt.Sprintf("A message took %s of CPU time, %.1f %% of it for recording.", FormatValue(CPUTime, cpuTime), 100*recording/cpuTime)
 				if len(l.traces) > 1 {
 					note = l.names[i] + ": " + note
