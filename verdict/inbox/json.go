@@ -73,7 +73,8 @@ func Schema[Run Baseline | Sustained]() ([]byte, error) {
 
 // schemaOf returns the schema of one run. No number in a result is negative.
 func schemaOf[Run Baseline | Sustained]() (*jsonschema.Schema, error) {
-	integer, number := &jsonschema.Schema{Type: "integer", Minimum: new(0.0)}, &jsonschema.Schema{Type: "number", Minimum: new(0.0)}
+	integer := &jsonschema.Schema{Type: "integer", Minimum: new(0.0)}
+	number := &jsonschema.Schema{Type: "number", Minimum: new(0.0)}
 	schema, err := jsonschema.For[Run](&jsonschema.ForOptions{TypeSchemas: map[reflect.Type]*jsonschema.Schema{
 		reflect.TypeFor[int](): integer, reflect.TypeFor[int64](): integer, reflect.TypeFor[float64](): number,
 	}})

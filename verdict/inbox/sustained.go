@@ -192,7 +192,8 @@ func (r Sustained) Problems() (problems []string) {
 		addProblem("the purge changed an identity or a fingerprint")
 	}
 	if s := r.Storage; s.Duplicates != s.Redelivered {
-		addProblem("after the purge, %d of %d old messages were not known as duplicates", s.Redelivered-s.Duplicates, s.Redelivered)
+		addProblem("after the purge, %d of %d old messages were not known as duplicates",
+			s.Redelivered-s.Duplicates, s.Redelivered)
 	}
 	if !r.Observed.Backlog {
 		addProblem("no backlog was seen: messages never came faster than they were handled")

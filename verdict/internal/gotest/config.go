@@ -33,7 +33,8 @@ func (s *scanner) scanConfig(line string) {
 	case key == "goos":
 		*h = header{goos: value}
 	case key == "goarch" && h.goos != "":
-		if h.goarch = value; b.header == (header{}) {
+		h.goarch = value
+		if b.header == (header{}) {
 			b.header = *h
 		}
 	case key == "pkg" && h.goarch != "" && h.pkg == "":

@@ -53,7 +53,8 @@ func (d *demux) scan(lineNumber int, line string) bool {
 	case event.Action == "output":
 		s.write(event.Output)
 	case event.Action == "start":
-		if s.flush(); known { // the package runs again, so finish its previous binary
+		s.flush()
+		if known { // the package runs again, so finish its previous binary
 			s.finishWithoutStatus()
 		}
 		s.binary.isFromGoTest = true
@@ -62,7 +63,8 @@ func (d *demux) scan(lineNumber int, line string) bool {
 		s.flush()
 		s.finishPassed()
 	case event.Action == "fail":
-		if s.flush(); !s.hasReportedFailure {
+		s.flush()
+		if !s.hasReportedFailure {
 			s.finishFailed(event.Package, "")
 		}
 	}
@@ -74,7 +76,8 @@ func (d *demux) open(pkg string) *stream {
 		d.byPackage = make(map[string]*stream)
 	}
 	s := &stream{scanner: scanner{out: d.out, pkg: pkg, binary: binary{isFromGoTest: true}}}
-	d.byPackage[pkg], d.streams = s, append(d.streams, s)
+	d.byPackage[pkg] = s
+	d.streams = append(d.streams, s)
 	return s
 }
 

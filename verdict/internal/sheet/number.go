@@ -23,10 +23,13 @@ var numberPatterns = map[string]*regexp.Regexp{
 	",": regexp.MustCompile(`^[-+]?(?:\d*|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d*)?(?:[eE][-+]?\d+)?$`),
 }
 
-var typographyReplacer = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "'", " ", "’", " ")
+var typographyReplacer = strings.NewReplacer(
+	"\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "'", " ", "’", " ",
+)
 
 func parseNumber(cell, decimalMark string) (float64, bool) {
-	if cell = strings.TrimSpace(typographyReplacer.Replace(cell)); !numberPatterns[decimalMark].MatchString(cell) {
+	cell = strings.TrimSpace(typographyReplacer.Replace(cell))
+	if !numberPatterns[decimalMark].MatchString(cell) {
 		return 0, false
 	}
 	v, err := strconv.ParseFloat(strings.Map(func(c rune) rune {
@@ -44,7 +47,8 @@ func parseNumber(cell, decimalMark string) (float64, bool) {
 // Notation infers the table's decimal mark from those cells of the given columns that are a number with only one
 // of the two marks. It returns an error if such cells disagree.
 func (t *Table) Notation(columns []int) (Notation, error) {
-	n, decidingCell := Notation{isCommaSeparated: t.delimiter == ','}, ""
+	n := Notation{isCommaSeparated: t.delimiter == ','}
+	decidingCell := ""
 	for _, row := range t.Rows {
 		for _, i := range columns {
 			_, validWithPoint := parseNumber(row.Cells[i], ".")
@@ -76,7 +80,8 @@ func (n Notation) Parse(cell string) (float64, error) {
 		return 0, fmt.Errorf("%.40q is %w", cell, ErrNotNumber)
 	case !validWithPoint || validWithComma && n.decimalMark == ",":
 		return commaValue, nil
-	case !validWithComma || pointValue == commaValue || n.decimalMark == "." || n.isCommaSeparated && !strings.Contains(cell, ","):
+	case !validWithComma || pointValue == commaValue || n.decimalMark == "." ||
+		n.isCommaSeparated && !strings.Contains(cell, ","):
 		return pointValue, nil
 	}
 	return 0, fmt.Errorf("%q is ambiguous (%v or %v): save the file comma-separated, with decimal points and no thousands separators", cell, pointValue, commaValue)
