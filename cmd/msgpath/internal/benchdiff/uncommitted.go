@@ -13,18 +13,18 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// Uncommitted is what a comparison of two commits leaves out of the working tree.
+// Uncommitted describes the changes in the working tree, which a comparison of two commits does not measure.
 type Uncommitted struct {
-	Exists bool
+	Exists bool // the working tree differs from HEAD
 
-	// Inputs are the changed files that msgpath is built from, if both commits are HEAD. Such a
-	// comparison would seem to pass an edit that neither side has.
+	// Inputs are the changed files that msgpath is built from. They are set only if both commits are HEAD: such a
+	// comparison would seem to approve an edit that neither build contains.
 	Inputs []string
 }
 
-// FindUncommitted examines the repository in the working directory, and builds nothing.
+// FindUncommitted looks for uncommitted changes in the repository in the working directory. It builds nothing.
 func FindUncommitted(ctx context.Context, refs [2]string) (u Uncommitted, err error) {
-	hashes, err := resolve(ctx, refs)
+	hashes, err := resolveCommits(ctx, refs)
 	if err != nil {
 		return u, err
 	}
@@ -44,7 +44,8 @@ func FindUncommitted(ctx context.Context, refs [2]string) (u Uncommitted, err er
 	return u, err
 }
 
-// changedInputs asks the go command about the working tree and about HEAD, which alone has the deleted files.
+// changedInputs returns the uncommitted files that the measured program is built from. It lists the inputs of the
+// working tree and also of a checkout of HEAD, because only HEAD still has the deleted files.
 func changedInputs(ctx context.Context, tree *commits.WorkingTree, dir string) ([]string, error) {
 	scratch, err := os.MkdirTemp("", "msgpath-bench-diff-*")
 	if err != nil {
@@ -66,7 +67,8 @@ func changedInputs(ctx context.Context, tree *commits.WorkingTree, dir string) (
 	return slices.DeleteFunc(tree.Uncommitted(), func(name string) bool { return !slices.Contains(inputs, name) }), nil
 }
 
-// inputsOf returns the files of a checkout that the measured program is built from, as git names them.
+// inputsOf returns the files that the measured program is built from, relative to the checkout's root top and with
+// slashes, as git names them. module is the module's directory, relative to top.
 func inputsOf(ctx context.Context, top, module string) (names []string, err error) {
 	if top, err = gotree.RealPath(top); err != nil {
 		return nil, err
@@ -77,9 +79,9 @@ func inputsOf(ctx context.Context, top, module string) (names []string, err erro
 		return nil, err
 	}
 	files := []string{filepath.Join(dir, "go.work")}
-	for listed := json.NewDecoder(bytes.NewReader(out)); listed.More(); {
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p gotree.Package
-		if err := listed.Decode(&p); err != nil {
+		if err := decoder.Decode(&p); err != nil {
 			return nil, err
 		}
 		files = append(files, p.Inputs()...)

@@ -16,7 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// These match the start of a name, as in LICENSE-MIT, NOTICE.txt and LICENSES/MIT.txt.
+// licenseName and noticeName match the start of a file name or path, as in LICENSE-MIT, NOTICE.txt and
+// LICENSES/MIT.txt.
 var (
 	licenseName = regexp.MustCompile(`(?i)^((un)?licen[cs]es?|copying)($|[-_./])`)
 	noticeName  = regexp.MustCompile(`(?i)^(notices?|copyright|patents)($|[-_.])`)
@@ -24,11 +25,11 @@ var (
 
 // A dependency is a linked module, or Go itself.
 type dependency struct {
-	root     string   // its directory
-	packages []string // the linked ones, relative to root and with slashes
+	root     string   // the dependency's directory
+	packages []string // directories of the linked packages, relative to root and with slashes
 }
 
-// thirdPartyLicenses returns the licences and notices of all that the commands link on one platform.
+// thirdPartyLicenses returns the licences and notices of every dependency that the commands link on one platform.
 func thirdPartyLicenses(goos, goarch string) ([]byte, error) {
 	dependencies, err := linkedModules(goos, goarch)
 	if err != nil {
@@ -42,7 +43,7 @@ func thirdPartyLicenses(goos, goarch string) ([]byte, error) {
 	return joinLicenses(dependencies)
 }
 
-// linkedModules returns the modules that the commands link, other than ours, by "PATH VERSION".
+// linkedModules returns the third-party modules that the commands link, keyed by "PATH VERSION".
 func linkedModules(goos, goarch string) (map[string]dependency, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{$.ImportPath}} {{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}"
 	modules := make(map[string]dependency)
@@ -66,8 +67,8 @@ func linkedModules(goos, goarch string) (map[string]dependency, error) {
 	return modules, nil
 }
 
-// goLicenseDir returns a directory with Go's LICENSE and PATENTS. Debian and Homebrew move the licence
-// out of GOROOT, each to its own place. The modules that the standard library vendors have the same two files.
+// goLicenseDir returns a directory with Go's LICENSE and PATENTS. Debian and Homebrew move the licence out of GOROOT,
+// each to a different place. The fallback is a module that the standard library vendors, which has the same two files.
 func goLicenseDir(goroot string) string {
 	if _, err := os.Stat(filepath.Join(goroot, "LICENSE")); err == nil {
 		return goroot
@@ -75,23 +76,24 @@ func goLicenseDir(goroot string) string {
 	return filepath.Join(goroot, "src/vendor/golang.org/x/crypto")
 }
 
-// preamble has what the texts alone do not give: MPL-2.0 (section 3.2) asks for a way to the source, and the
-// licences of FreeType (section 2) and SVGo ask for a credit.
+// preamble meets the obligations that copying the licence texts does not: MPL-2.0 (section 3.2) requires saying how
+// to get the source, and the licences of FreeType (section 2) and SVGo require a credit.
 const preamble = `The programs in this archive contain the following software. LICENSE has the terms of msgpath itself.
 Each module is unmodified, and "go mod download PATH@VERSION" fetches its source.
 The program msgpath is based in part on the work of the FreeType Team, under the FreeType License,
 and uses SVGo (https://github.com/ajstarks/svgo).
 `
 
-// joinLicenses puts the texts in a fixed order. Its error names each dependency that has no licence.
+// joinLicenses returns the preamble followed by the licences and notices of dependencies, sorted by name. Its error
+// names each dependency that has no licence.
 func joinLicenses(dependencies map[string]dependency) ([]byte, error) {
 	joined := []byte(preamble)
-	var failures []error
+	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
 		d := dependencies[name]
 		files, err := d.legalFiles()
 		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
 		for _, file := range files {
@@ -102,16 +104,16 @@ func joinLicenses(dependencies map[string]dependency) ([]byte, error) {
 			joined = fmt.Appendf(joined, "\n== %s: %s\n\n%s\n", name, file, text)
 		}
 	}
-	return joined, errors.Join(failures...)
+	return joined, errors.Join(errs...)
 }
 
 // legalFiles returns the licences and notices in each folder from the root to a linked package,
 // because code that was copied from another project keeps its licence beside it.
 func (d dependency) legalFiles() ([]string, error) {
-	linked := map[string]bool{".": true}
+	foldersToSearch := map[string]bool{".": true}
 	for _, folder := range d.packages {
-		for ; !linked[folder]; folder = path.Dir(folder) {
-			linked[folder] = true
+		for ; !foldersToSearch[folder]; folder = path.Dir(folder) {
+			foldersToSearch[folder] = true
 		}
 	}
 	var files []string
@@ -120,7 +122,7 @@ func (d dependency) legalFiles() ([]string, error) {
 		case err != nil:
 			return err
 		case entry.IsDir():
-			if !linked[name] && !isLicenseFolder(name) {
+			if !foldersToSearch[name] && !isLicenseFolder(name) {
 				return fs.SkipDir
 			}
 		case path.Ext(name) == ".go": // such as notice_response.go
@@ -132,7 +134,7 @@ func (d dependency) legalFiles() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", d.root, err)
 	}
-	// Neither a notice nor the licence of one package covers the module.
+	// The module needs a licence at its root. A notice or the licence of a single package does not cover it.
 	if !slices.ContainsFunc(files, licenseName.MatchString) {
 		return nil, fmt.Errorf("no LICENSE or COPYING file in %s: use a version that has one", d.root)
 	}

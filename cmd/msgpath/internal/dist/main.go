@@ -22,7 +22,8 @@ import (
 
 var platforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"}
 
-// commands are the programs of an archive. msgpath has counters, so it measures without Go.
+// commands are the programs in each archive. msgpath is built with counters, so that it can measure on a machine
+// without a Go toolchain.
 var commands = []struct{ name, tags string }{{"msgpath", "msgpathcounters"}, {"relaynode", ""}}
 
 var documents = []string{"CHANGELOG.md", "LICENSE", "README.md"}
@@ -76,10 +77,10 @@ func buildEnvironment(goos, goarch string) []string {
 	return []string{"GOOS=" + goos, "GOARCH=" + goarch, "CGO_ENABLED=0"}
 }
 
-// build compiles the commands for one platform.
+// build compiles the commands for one platform, and returns them with the other files of its archive.
 func build(goos, goarch string) (release, error) {
 	var r release
-	licenses, err := thirdPartyLicenses(goos, goarch) // first, because compiling takes minutes
+	licenses, err := thirdPartyLicenses(goos, goarch) // before compiling, which takes minutes
 	if err != nil {
 		return r, err
 	}
@@ -98,12 +99,12 @@ func build(goos, goarch string) (release, error) {
 			"go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-w", "-tags="+c.tags, "-o", program, "./cmd/"+c.name); err != nil {
 			return r, err
 		}
-		if err := r.add(program, 0o755); err != nil {
+		if err := r.addFile(program, 0o755); err != nil {
 			return r, err
 		}
 	}
 	for _, name := range documents {
-		if err := r.add(name, 0o644); err != nil {
+		if err := r.addFile(name, 0o644); err != nil {
 			return r, err
 		}
 	}
@@ -114,17 +115,17 @@ func build(goos, goarch string) (release, error) {
 		return r, err
 	}
 	r.name = fmt.Sprintf("msgpath_%s_%s_%s", strings.Trim(info.Main.Version, "()"), goos, goarch)
-	r.time = time.Now()
+	r.modTime = time.Now()
 	for _, setting := range info.Settings {
 		if setting.Key == "vcs.time" {
-			r.time, err = time.Parse(time.RFC3339, setting.Value)
+			r.modTime, err = time.Parse(time.RFC3339, setting.Value)
 		}
 	}
 	return r, err
 }
 
-// writeChecksums lists every archive in dir in the format of sha256sum, so targets can be built
-// in separate runs.
+// writeChecksums writes the file SHA256SUMS in the format of sha256sum. It lists every archive in dir, so that
+// targets can be built in separate runs.
 func writeChecksums(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

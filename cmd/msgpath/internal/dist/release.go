@@ -14,9 +14,9 @@ import (
 
 // A release is the content of one archive.
 type release struct {
-	name  string    // of the archive and of its top-level directory
-	time  time.Time // of all files; the commit's, so that a rebuild has the same checksum
-	files []file
+	name    string    // name of the archive, without extension, and of its top-level directory
+	modTime time.Time // time of the commit, given to all files so that a rebuild has the same checksum
+	files   []file
 }
 
 type file struct {
@@ -25,7 +25,7 @@ type file struct {
 	content []byte
 }
 
-func (r *release) add(path string, mode fs.FileMode) error {
+func (r *release) addFile(path string, mode fs.FileMode) error {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -38,7 +38,7 @@ func (r *release) writeTar(w io.Writer) error {
 	compressed := gzip.NewWriter(w)
 	archive := tar.NewWriter(compressed)
 	for _, f := range r.files {
-		header := &tar.Header{Name: r.name + "/" + f.name, Mode: int64(f.mode), Size: int64(len(f.content)), ModTime: r.time}
+		header := &tar.Header{Name: r.name + "/" + f.name, Mode: int64(f.mode), Size: int64(len(f.content)), ModTime: r.modTime}
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (r *release) writeTar(w io.Writer) error {
 func (r *release) writeZip(w io.Writer) error {
 	archive := zip.NewWriter(w)
 	for _, f := range r.files {
-		header := &zip.FileHeader{Name: r.name + "/" + f.name, Method: zip.Deflate, Modified: r.time}
+		header := &zip.FileHeader{Name: r.name + "/" + f.name, Method: zip.Deflate, Modified: r.modTime}
 		header.SetMode(f.mode)
 		entry, err := archive.CreateHeader(header)
 		if err != nil {

@@ -15,8 +15,8 @@ import (
 const (
 	objectMagic = "\x00go120ld"
 
-	// Blocks, by their position in the header.
-	blockSymbols    = 3 // those of the package; the three next blocks have the other defined ones
+	// Indexes of the blocks in the header's table of offsets.
+	blockSymbols    = 3 // the package's own symbols; the next three blocks have the other defined symbols
 	blockHashed64   = 4
 	blockHashed     = 5
 	blockNonPackage = 6
@@ -32,15 +32,16 @@ const (
 	kindText, kindTextFIPS = 1, 2
 )
 
-// symbolBlocks are the blocks into which the special package indexes point.
+// symbolBlocks maps the special package indexes of goobj (PkgIdxNone, PkgIdxHashed64, PkgIdxHashed and PkgIdxSelf)
+// to the blocks that hold their symbols.
 var symbolBlocks = map[int]int{1<<31 - 1: blockNonPackage, 1<<31 - 2: blockHashed64, 1<<31 - 3: blockHashed, 1<<31 - 5: blockSymbols}
 
 // errFormat is returned for an archive that only objdump can read.
 var errFormat = errors.New("unknown object format")
 
-// readArchive reads the archive of a compiled package without disassembling it: a function is
-// one instruction with all its bytes and relocations. It takes milliseconds where objdump, which
-// searches all symbols for the line of each instruction, takes seconds.
+// readArchive reads the archive of a compiled package without disassembling it. Each function is returned as a
+// single instruction that holds all its bytes and relocations. readArchive takes milliseconds, whereas objdump takes
+// seconds, because it searches all symbols for the line of each instruction.
 func readArchive(path string) (o object, err error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
@@ -59,42 +60,42 @@ func readArchive(path string) (o object, err error) {
 		return o, errFormat
 	}
 
-	word := func(at int) int { return int(binary.LittleEndian.Uint32(file[at:])) }
-	text := func(at int) string { return string(file[word(at+4):][:word(at)]) }
-	block := func(n int) int { return word(len(objectMagic) + 12 + 4*n) }
+	uint32At := func(at int) int { return int(binary.LittleEndian.Uint32(file[at:])) }
+	stringAt := func(at int) string { return string(file[uint32At(at+4):][:uint32At(at)]) }
+	blockStart := func(n int) int { return uint32At(len(objectMagic) + 12 + 4*n) }
 	imported := make(map[[2]int]string)
-	for at := block(blockRefNames); at < block(blockRefNames+1); at += refNameSize {
-		imported[[2]int{word(at), word(at + 4)}] = text(at + 8)
+	for at := blockStart(blockRefNames); at < blockStart(blockRefNames+1); at += refNameSize {
+		imported[[2]int{uint32At(at), uint32At(at + 4)}] = stringAt(at + 8)
 	}
-	target := func(pkg, index int) string {
+	symbolName := func(pkg, index int) string {
 		if n, ok := symbolBlocks[pkg]; ok {
-			return text(block(n) + index*symbolSize)
+			return stringAt(blockStart(n) + index*symbolSize)
 		} else if name, ok := imported[[2]int{pkg, index}]; ok {
 			return name
 		}
-		return fmt.Sprint(pkg, index) // nothing, or a function of the runtime
+		return fmt.Sprint(pkg, index) // no symbol, or a built-in function of the runtime
 	}
 
 	o.functions = make(map[string][]instruction)
-	for i := range (block(blockReferenced) - block(blockSymbols)) / symbolSize {
-		symbol := block(blockSymbols) + i*symbolSize
-		name, kind := text(symbol), file[symbol+10]
+	for i := range (blockStart(blockReferenced) - blockStart(blockSymbols)) / symbolSize {
+		symbol := blockStart(blockSymbols) + i*symbolSize
+		name, kind := stringAt(symbol), file[symbol+10]
 		if strings.HasSuffix(name, "..inittask") {
-			o.initTask = strconv.Itoa(word(symbol + 13))
+			o.initTaskSize = strconv.Itoa(uint32At(symbol + 13))
 		}
 		if kind != kindText && kind != kindTextFIPS {
 			continue
 		}
 		name = unusedName(o.functions, name)
-		data := file[block(blockData):]
-		code := hex.EncodeToString(data[word(block(blockDataIndex)+4*i):word(block(blockDataIndex)+4*i+4)])
+		data := file[blockStart(blockData):]
+		code := hex.EncodeToString(data[uint32At(blockStart(blockDataIndex)+4*i):uint32At(blockStart(blockDataIndex)+4*i+4)])
 		if strings.HasSuffix(name, ".init") && (code == "c3" || strings.TrimRight(code, "0") == "c0035fd6") {
-			continue // it only returns; see parseObjdump
+			continue // an init function that only returns; see parseObjdump
 		}
 		var relocs strings.Builder
-		for r := word(block(blockRelocIndex) + 4*i); r < word(block(blockRelocIndex)+4*i+4); r++ {
-			at := block(blockRelocs) + r*relocSize // offset, size, kind and addend, then the symbol
-			fmt.Fprintf(&relocs, "%x %q\n", file[at:at+15], target(word(at+15), word(at+19)))
+		for r := uint32At(blockStart(blockRelocIndex) + 4*i); r < uint32At(blockStart(blockRelocIndex)+4*i+4); r++ {
+			at := blockStart(blockRelocs) + r*relocSize // offset, size, kind and addend, then the symbol
+			fmt.Fprintf(&relocs, "%x %q\n", file[at:at+15], symbolName(uint32At(at+15), uint32At(at+19)))
 		}
 		o.functions[name] = []instruction{{code: code, relocs: relocs.String()}}
 	}

@@ -19,13 +19,13 @@ func TestReadArchiveAgreesWithObjdump(t *testing.T) {
 	t.Parallel()
 	const pkg = "github.com/msgpath/msgpath/message"
 	g := goTool{dir: "../../../.."}
-	if err := g.findPrograms(t.Context()); err != nil {
+	if err := g.findObjdumpAndNm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	// The functions of the runtime that the compiler knows have numbers instead of names.
 	symbol := regexp.MustCompile(`R_\w+:([\w/.:*()]+/[\w/.:*()]+)`)
 	for _, arch := range Architectures() {
-		archives, err := g.archives(t.Context(), build{arch: arch}, []string{pkg})
+		archives, err := g.compileArchives(t.Context(), build{arch: arch}, []string{pkg})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,8 +35,8 @@ func TestReadArchiveAgreesWithObjdump(t *testing.T) {
 			t.Fatal(err)
 		}
 		names := slices.Sorted(maps.Keys(want.functions))
-		if gotNames := slices.Sorted(maps.Keys(got.functions)); !slices.Equal(gotNames, names) || got.initTask != want.initTask || got.initTask == "" {
-			t.Fatalf("%s: init task %q and functions %q, want %q and %q", arch, got.initTask, gotNames, want.initTask, names)
+		if gotNames := slices.Sorted(maps.Keys(got.functions)); !slices.Equal(gotNames, names) || got.initTaskSize != want.initTaskSize || got.initTaskSize == "" {
+			t.Fatalf("%s: init task %q and functions %q, want %q and %q", arch, got.initTaskSize, gotNames, want.initTaskSize, names)
 		}
 		symbols := 0
 		for _, name := range names {

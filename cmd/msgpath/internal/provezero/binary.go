@@ -12,7 +12,7 @@ import (
 // An executable is a linked Go program with symbols.
 type executable struct {
 	symbols  []string
-	literals [][]byte // the regions in which string literals lie
+	literals [][]byte // the regions of the binary that can hold string literals
 }
 
 // errStripped is returned for a program that cannot be examined.
@@ -20,11 +20,11 @@ var errStripped = errors.New("no symbol table: a stripped binary cannot be check
 
 // openExecutable reads the program at path.
 //
-// A site called relay.validator must be found in the pool of literals, where strings
-// lie end to end without a separator, so that no rule about word boundaries works. It
-// must not be found in the name of a function example.org/relay.validator or a type
-// *relay.validator. Those names lie apart: functions in .gopclntab, debug sections and
-// the symbol table, types in [typeRange].
+// It separates the string literals from the names of functions and types. A site called relay.validator must be found
+// among the literals, which are stored end to end without a separator, so a search for whole words cannot work. But
+// the search must not match the name of a function example.org/relay.validator or a type *relay.validator. So the
+// places of those names are excluded: .gopclntab, the debug sections and the symbol table for functions, and
+// [typeRange] for types.
 func openExecutable(path string) (*executable, error) {
 	f, err := elf.Open(path)
 	if err != nil {
@@ -42,9 +42,9 @@ func openExecutable(path string) (*executable, error) {
 	for _, s := range symbols {
 		x.symbols = append(x.symbols, s.Name)
 	}
-	types, typesEnd := typeRange(symbols)
-	if types == 0 || types >= typesEnd {
-		return nil, fmt.Errorf("provezero: read %s: the types lie from %#x to %#x: unknown layout", path, types, typesEnd)
+	typesStart, typesEnd := typeRange(symbols)
+	if typesStart == 0 || typesStart >= typesEnd {
+		return nil, fmt.Errorf("provezero: read %s: the types lie from %#x to %#x: unknown layout", path, typesStart, typesEnd)
 	}
 	for _, s := range f.Sections {
 		if s.Flags&elf.SHF_ALLOC == 0 || s.Type != elf.SHT_PROGBITS || strings.HasSuffix(s.Name, ".gopclntab") {
@@ -54,8 +54,8 @@ func openExecutable(path string) (*executable, error) {
 		if err != nil {
 			return nil, fmt.Errorf("provezero: read section %s of %s: %w", s.Name, path, err)
 		}
-		if types >= s.Addr && typesEnd-s.Addr <= uint64(len(data)) {
-			x.literals = append(x.literals, data[:types-s.Addr])
+		if typesStart >= s.Addr && typesEnd-s.Addr <= uint64(len(data)) {
+			x.literals = append(x.literals, data[:typesStart-s.Addr])
 			data = data[typesEnd-s.Addr:]
 		}
 		x.literals = append(x.literals, data)
@@ -63,8 +63,8 @@ func openExecutable(path string) (*executable, error) {
 	return x, nil
 }
 
-// typeRange returns the addresses of the type descriptors. Go 1.28 gives them a section of their own. In
-// Go 1.26 the string literals follow them, before the symbol that marks their end.
+// typeRange returns the address range of the type descriptors. Go 1.28 gives them a section of their own. In
+// Go 1.26 the string literals lie between the descriptors and runtime.etypes, so the range ends at the literals.
 func typeRange(symbols []elf.Symbol) (start, end uint64) {
 	var literals uint64
 	for _, s := range symbols {
@@ -83,20 +83,20 @@ func typeRange(symbols []elf.Symbol) (start, end uint64) {
 	return start, end
 }
 
-// countersSymbols returns the functions and data of the counters package, and what
-// the compiler made for its types, such as instances of generic functions. Type
-// metadata is left out: an interface that holds a value with a Set in it makes the
-// linker describe the Set.
-func (x *executable) countersSymbols(counters string) (found []string) {
+// countersSymbols returns the symbols of the counters package's functions and data, and of the code that
+// the compiler generated for its types, such as instances of generic functions. Type
+// metadata is left out: storing a value that contains a Set in an interface makes the
+// linker keep the type descriptor of Set.
+func (x *executable) countersSymbols(countersPath string) (found []string) {
 	for _, s := range x.symbols {
-		if strings.Contains(s, counters+".") && !strings.HasPrefix(s, "type:") {
+		if strings.Contains(s, countersPath+".") && !strings.HasPrefix(s, "type:") {
 			found = append(found, s)
 		}
 	}
 	return found
 }
 
-// siteNames returns the names of sites that are among the literals, followed by suffix.
+// siteNames returns each name in sites that occurs among the literals with suffix appended.
 func (x *executable) siteNames(sites []string, suffix string) (found []string) {
 	for _, site := range sites {
 		if slices.ContainsFunc(x.literals, func(region []byte) bool { return bytes.Contains(region, []byte(site+suffix)) }) {

@@ -11,19 +11,20 @@ import (
 
 // An instruction is what the assembler emitted, without its address and line.
 type instruction struct {
-	code   string // bytes in hexadecimal; a relocated part is still zero
-	relocs string // what goes there: kind and symbol of each relocation
-	text   string // for people
+	code   string // bytes in hexadecimal; the bytes that a relocation fills in are still zero
+	relocs string // kind and symbol of each relocation
+	text   string // the disassembly, for reports
 }
 
-// An object is what the compiler made of one package.
+// An object is the compiled code of one package.
 type object struct {
-	functions map[string][]instruction
-	initTask  string // size of the list of init functions, "" for none
+	functions    map[string][]instruction
+	initTaskSize string // size of the init task, which lists the init functions; "" if there is none
 }
 
-// unusedName numbers functions that share a name, so that each is compared with its counterpart. In Go 1.28,
-// all copies of a function literal that inlining makes have the literal's name.
+// unusedName returns name, with a number appended if functions already has it. Functions that share a name are thus
+// each compared with their counterpart. In Go 1.28, all copies of a function literal that inlining makes have the
+// literal's name.
 func unusedName(functions map[string][]instruction, name string) string {
 	numbered := name
 	for n := 2; ; n++ {
@@ -36,13 +37,13 @@ func unusedName(functions map[string][]instruction, name string) string {
 
 var initTaskLine = regexp.MustCompile(`(?m)^\s*[0-9a-f]+\s+(\d+)\s+D\s+.*\.\.inittask$`)
 
-// objects compiles pkgs, import paths, in each build, and returns the objects of each by import
-// path. If the first two builds do not have the same code, all are disassembled, so that the
-// differences can be told by instruction.
-func (g goTool) objects(ctx context.Context, pkgs []string, builds ...build) ([]map[string]object, error) {
+// compileObjects compiles the import paths pkgs in each build, and returns for each build the objects by import
+// path. It tries the fast readArchive first. If that fails or finds no code, or if the first two builds differ, it
+// disassembles all builds, so that differences can be reported by instruction.
+func (g goTool) compileObjects(ctx context.Context, pkgs []string, builds ...build) ([]map[string]object, error) {
 	var archives []map[string]string
 	for _, b := range builds {
-		compiled, err := g.archives(ctx, b, pkgs)
+		compiled, err := g.compileArchives(ctx, b, pkgs)
 		if err != nil && len(b.overlay) > 0 {
 			err = fmt.Errorf("%w (the reference is the source without counting)", err)
 		}
@@ -82,7 +83,7 @@ func (g goTool) disassemble(ctx context.Context, archive string) (o object, err 
 	}
 	symbols, err := g.run(ctx, build{}, g.nm, "-size", archive)
 	if m := initTaskLine.FindStringSubmatch(symbols); m != nil {
-		o.initTask = m[1]
+		o.initTaskSize = m[1]
 	}
 	return o, err
 }
@@ -93,12 +94,12 @@ var (
 	relocAt  = regexp.MustCompile(`\t\[-?\d+:-?\d+\]R_`)
 )
 
-// parseObjdump reads what go tool objdump prints for an archive. A relocation
-// names a string by its content, which may hold line ends.
+// parseObjdump parses what go tool objdump prints for an archive. A relocation
+// names a string by its content, so it may span several lines.
 //
-// An init that only returns is left out. The compiler makes one where all it had to
-// initialize has no size, and then names it in no init task, so that it is not
-// linked; the tasks are compared as well.
+// An init function that only returns is left out. The compiler emits one if all the variables that it had to
+// initialize have size 0. No init task lists such a function, so it is not linked. compare checks the init
+// tasks separately.
 func parseObjdump(out string) (map[string][]instruction, error) {
 	functions := make(map[string][]instruction)
 	var name string
@@ -138,34 +139,34 @@ func parseObjdump(out string) (map[string][]instruction, error) {
 	return functions, nil
 }
 
-// isPadding reports whether in is zeros with which a function is filled up.
+// isPadding reports whether in consists of the zero bytes that pad a function.
 func isPadding(in instruction) bool {
 	return in.text == "?" && strings.Trim(in.code, "0") == "" && in.relocs == ""
 }
 
-// A comparison is of the functions of two compilations of one package.
+// A comparison is the result of comparing two compilations of one package.
 type comparison struct {
-	functions   int
-	bytes       int
-	differences map[string]string // what differs, by function
+	functions   int               // number of functions in either compilation
+	bytes       int               // size of the actual code
+	differences map[string]string // a description of the difference, by function name
 }
 
-// compare compares real machine code with the reference.
-func compare(real, reference object) comparison {
+// compare compares the machine code of the actual source with that of the reference.
+func compare(actual, reference object) comparison {
 	c := comparison{differences: make(map[string]string)}
-	if real.initTask != reference.initTask {
-		c.differences["init task"] = fmt.Sprintf("%s bytes, without the calls %s", real.initTask, reference.initTask)
+	if actual.initTaskSize != reference.initTaskSize {
+		c.differences["init task"] = fmt.Sprintf("%s bytes, without the calls %s", actual.initTaskSize, reference.initTaskSize)
 	}
-	names := maps.Clone(real.functions)
+	names := maps.Clone(actual.functions)
 	maps.Copy(names, reference.functions)
 	for name := range names {
-		got, inReal := real.functions[name]
+		got, inActual := actual.functions[name]
 		want, inReference := reference.functions[name]
 		c.functions++
 		for _, in := range got {
 			c.bytes += len(in.code) / 2
 		}
-		if !inReal {
+		if !inActual {
 			c.differences[name] = "only in the reference, where something was not inlined"
 			continue
 		}

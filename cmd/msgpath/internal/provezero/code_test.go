@@ -74,7 +74,7 @@ func TestCompare(t *testing.T) {
 			}
 		})
 	}
-	if c := compare(object{initTask: "16"}, object{}); len(c.differences) != 1 {
+	if c := compare(object{initTaskSize: "16"}, object{}); len(c.differences) != 1 {
 		t.Errorf("init tasks differ: %v", c.differences)
 	}
 }

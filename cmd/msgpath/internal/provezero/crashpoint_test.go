@@ -16,7 +16,7 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 	t.Parallel()
 	const module = "github.com/msgpath/msgpath/"
 	g := goTool{dir: "../../../..", tmp: t.TempDir()}
-	if err := g.findPrograms(t.Context()); err != nil {
+	if err := g.findObjdumpAndNm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	// Generic functions of package delivery have code where they are used, as in the example.
@@ -35,7 +35,7 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 		maps.Copy(without, files)
 	}
 
-	objects, err := g.objects(t.Context(), pkgs, build{overlay: without}, build{}, build{tags: "crashpoints"})
+	objects, err := g.compileObjects(t.Context(), pkgs, build{overlay: without}, build{}, build{tags: "crashpoints"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,46 +11,47 @@ import (
 	"github.com/msgpath/msgpath/internal/sitelist"
 )
 
-// siteMark is a suffix that makes the name of a site unlike anything else in a program.
-const siteMark = "-msgpath-marked-site"
+// siteSuffix is appended to the name of a site to make it unlike any other text in a program.
+const siteSuffix = "-msgpath-marked-site"
 
-// probeBinaries looks for counters in the linked production node. As a control, they
-// must be in the counting node.
+// probeBinaries searches the node's production binary for symbols of package counters and for names of sites. As a
+// control, it must find both in the counting binary.
 func (p *proof) probeBinaries(ctx context.Context) error {
 	production, err := p.link(ctx, build{}, "")
 	if err != nil {
 		return err
 	}
-	symbols, sites := production.countersSymbols(p.counters), production.siteNames(p.sites, "")
+	symbols, sites := production.countersSymbols(p.countersPath), production.siteNames(p.searchedSites, "")
 
-	// A name may also be in a log message, and a short one in any bytes. Only the site's own literal follows
-	// a renaming. The control is renamed too, and so shows that the go command applies the overlay.
+	// A site's name may also occur in a log message, and a short name in any bytes. So link again with renamed sites,
+	// which changes only the sites' own literals. The counting binary then has renamed sites too, which shows that
+	// the go command applies the overlay.
 	suffix := ""
 	if len(sites) > 0 {
-		suffix = siteMark
+		suffix = siteSuffix
 		renamed, err := p.link(ctx, build{}, suffix)
 		if err != nil {
 			return err
 		}
 		sites = renamed.siteNames(sites, suffix)
 	}
-	p.add("production: counters symbols", "host", share(symbols, production.symbols), len(symbols) == 0, symbols)
-	p.add("production: names of sites", "host", share(sites, p.sites), len(sites) == 0, sites)
+	p.addRow("production: counters symbols", "host", formatShare(symbols, production.symbols), len(symbols) == 0, symbols)
+	p.addRow("production: names of sites", "host", formatShare(sites, p.searchedSites), len(sites) == 0, sites)
 
-	counting, err := p.link(ctx, build{tags: tag}, suffix)
+	counting, err := p.link(ctx, build{tags: countingTag}, suffix)
 	if err != nil {
 		return err
 	}
-	symbols, sites = counting.countersSymbols(p.counters), counting.siteNames(p.sites, suffix)
-	missing := lists.Except(p.linked, sites)
-	p.add("counting: counters symbols", "host", share(symbols, counting.symbols), len(symbols) > 0, nil)
-	p.add("counting: names of sites", "host", share(sites, p.sites), len(missing) == 0, missing)
+	symbols, sites = counting.countersSymbols(p.countersPath), counting.siteNames(p.searchedSites, suffix)
+	missing := lists.Except(p.linkedSites, sites)
+	p.addRow("counting: counters symbols", "host", formatShare(symbols, counting.symbols), len(symbols) > 0, nil)
+	p.addRow("counting: names of sites", "host", formatShare(sites, p.searchedSites), len(missing) == 0, missing)
 	return nil
 }
 
-func share(some, all []string) string { return fmt.Sprintf("%d of %d", len(some), len(all)) }
+func formatShare(some, all []string) string { return fmt.Sprintf("%d of %d", len(some), len(all)) }
 
-// link builds the node with a suffix behind the name of each site.
+// link builds the node with suffix appended to the name of each site, and reads the binary.
 func (p *proof) link(ctx context.Context, b build, suffix string) (_ *executable, err error) {
 	if suffix != "" {
 		if b.overlay, err = p.renameSites(ctx, b, suffix); err != nil {
@@ -64,13 +65,13 @@ func (p *proof) link(ctx context.Context, b build, suffix string) (_ *executable
 	return openExecutable(path)
 }
 
-// renameSites returns the files that declare sites, with a suffix behind each name.
+// renameSites returns an overlay of the files that declare sites, with suffix appended to each site's name.
 func (p *proof) renameSites(ctx context.Context, b build, suffix string) (map[string][]byte, error) {
 	files, err := p.sourceFiles(ctx, b, p.Node)
 	if err != nil {
 		return nil, err
 	}
-	sites, err := sitelist.Declared(files, p.counters)
+	sites, err := sitelist.Declared(files, p.countersPath)
 	if err != nil {
 		return nil, err
 	}

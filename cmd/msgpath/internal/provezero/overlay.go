@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// checkOverlay is the control of the reference. The go command silently ignores an entry of an
-// overlay whose path it spells differently, and the source would then be compared with itself.
-// A second overlay adds a file with the constraint "ignore" next to each overlaid file, and go list must report it.
+// checkOverlay returns an error if the go command would ignore an entry of b.overlay. The go command silently does
+// that if it spells the entry's path differently, and the source would then be compared with itself. To find out, a
+// second overlay adds a file with the constraint "ignore" next to each overlaid file, and go list must report it.
 func (g goTool) checkOverlay(ctx context.Context, b build, pkgs []string) error {
 	const suffix = ".control.go"
 	paths := slices.Sorted(maps.Keys(b.overlay))

@@ -23,7 +23,7 @@ func TestIgnoredOverlayIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	compile := func(overlay map[string][]byte) error {
-		_, err := goTool{dir: dir, tmp: t.TempDir()}.archives(t.Context(), build{arch: "amd64", overlay: overlay}, []string{"example.org/relay"})
+		_, err := goTool{dir: dir, tmp: t.TempDir()}.compileArchives(t.Context(), build{arch: "amd64", overlay: overlay}, []string{"example.org/relay"})
 		return err
 	}
 

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// paddedStructs names the last field of each struct that counters make larger: Go pads a struct that ends with
-// a field of no size. Comparing code cannot show that, because the reference keeps its Sets.
-func paddedStructs(pkgs []*packages.Package, counters string) (padded []string) {
+// paddedStructs returns a message for each struct that a trailing field of package counters makes larger: Go pads a
+// struct whose last field has size 0. Comparing code cannot show the padding, because the reference keeps its Sets.
+func paddedStructs(pkgs []*packages.Package, countersPath string) (padded []string) {
 	seen := make(map[*types.Struct]bool)
 	for _, pkg := range pkgs {
 		for _, expression := range pkg.TypesInfo.Types {
@@ -19,7 +19,7 @@ func paddedStructs(pkgs []*packages.Package, counters string) (padded []string) 
 				continue
 			}
 			seen[s] = true
-			if isPadded(s, pkg.TypesSizes, counters) {
+			if isPadded(s, pkg.TypesSizes, countersPath) {
 				last := s.Field(s.NumFields() - 1)
 				padded = append(padded, fmt.Sprintf("%s: Go pads the struct after its last field, %s: move that field to the top", pkg.Fset.Position(last.Pos()), last.Name()))
 			}
@@ -29,33 +29,34 @@ func paddedStructs(pkgs []*packages.Package, counters string) (padded []string) 
 	return slices.Compact(padded)
 }
 
-func isPadded(s *types.Struct, sizes types.Sizes, counters string) bool {
+func isPadded(s *types.Struct, sizes types.Sizes, countersPath string) bool {
 	fields := slices.Collect(s.Fields())
-	for len(fields) > 0 && onlyCounts(fields[len(fields)-1].Type(), counters) {
+	for len(fields) > 0 && isEmptyCountersType(fields[len(fields)-1].Type(), countersPath) {
 		fields = fields[:len(fields)-1]
 	}
 	if len(fields) == 0 || len(fields) == s.NumFields() {
 		return false
 	}
-	// Some type argument leaves no room for the padding, and generic code hides which are used.
+	// The size depends on type arguments, which generic code does not show. With some of them the struct would have
+	// no spare bytes for the padding, so assume that it grows.
 	if hasGenericSize(s) {
 		return true
 	}
 	return sizes.Sizeof(s) > sizes.Sizeof(types.NewStruct(fields, nil))
 }
 
-// onlyCounts reports whether t is an empty type of package counters, or consists of such types.
-func onlyCounts(t types.Type, counters string) bool {
+// isEmptyCountersType reports whether t is an empty type of package counters, or consists of such types.
+func isEmptyCountersType(t types.Type, countersPath string) bool {
 	switch u := t.Underlying().(type) {
 	case *types.Array:
-		return onlyCounts(u.Elem(), counters)
+		return isEmptyCountersType(u.Elem(), countersPath)
 	case *types.Struct:
 		if u.NumFields() == 0 {
 			named, ok := types.Unalias(t).(*types.Named)
-			return ok && named.Obj().Pkg().Path() == counters
+			return ok && named.Obj().Pkg().Path() == countersPath
 		}
 		for field := range u.Fields() {
-			if !onlyCounts(field.Type(), counters) {
+			if !isEmptyCountersType(field.Type(), countersPath) {
 				return false
 			}
 		}

@@ -9,36 +9,36 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Requeue makes dead messages due.
+// Requeue makes the dead messages among ids due, so that they are attempted again.
 func (q *Queues) Requeue(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.again(ctx, out, ids, reason, q.Database.Requeue, "requeued", "it is completed or pending, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Requeue, "requeued", "it is completed or pending, or does not exist")
 }
 
-// Retry makes messages due that wait for their next attempt.
+// Retry makes the messages among ids that wait for their next attempt due at once.
 func (q *Queues) Retry(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.again(ctx, out, ids, reason, q.Database.Retry, "retried", "it is completed, due or being attempted, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Retry, "retried", "it is completed, due or being attempted, or does not exist")
 }
 
-// Discard completes dead messages without effect.
+// Discard marks the dead messages among ids as completed, without processing them.
 func (q *Queues) Discard(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.again(ctx, out, ids, reason, q.Database.Discard, "discarded", "it is completed or pending, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Discard, "discarded", "it is completed or pending, or does not exist")
 }
 
-// Replay makes completed messages due.
+// Replay makes the completed messages among ids due again.
 func (q *Queues) Replay(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.again(ctx, out, ids, reason, q.Database.Replay, "replayed", "its payload is deleted, or it is pending, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Replay, "replayed", "its payload is deleted, or it is pending, or does not exist")
 }
 
 // RequeueAll makes all dead messages due.
 func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) error {
 	total := 0
-	for _, s := range q.all {
+	for _, s := range q.statuses {
 		var ids []int64
-		for t, err := range q.dead(ctx, s.Queue) {
+		for m, err := range q.deadMessages(ctx, s.Queue) {
 			if err != nil {
 				return err
 			}
-			ids = append(ids, t.ID)
+			ids = append(ids, m.ID)
 		}
 		requeued := 0
 		for page := range slices.Chunk(ids, pageSize) {
@@ -49,7 +49,7 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 			requeued += n
 		}
 		if requeued > 0 {
-			fmt.Fprintf(out.Stdout, "%s: %d requeued\n", title(s.Queue), requeued)
+			fmt.Fprintf(out.Stdout, "%s: %d requeued\n", queueName(s.Queue), requeued)
 		}
 		total += requeued
 	}
@@ -59,14 +59,15 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 	return nil
 }
 
-// again calls act for each message, and prints done or why not. The
-// exit code is 1 if act refused a message; unknown says why if nothing is stuck.
-func (q *Queues) again(ctx context.Context, out *Output, ids []int64, reason string,
-	act func(ctx context.Context, queue int64, ids []int64, reason string) (int, error), done, unknown string,
+// applyToEach calls act for each of ids, and prints either done, such as "requeued", or why act did not change the
+// message. In the latter case it sets the exit code to 1. whyIfNotStuck is the explanation for a message that
+// findStuck does not find.
+func (q *Queues) applyToEach(ctx context.Context, out *Output, ids []int64, reason string,
+	act func(ctx context.Context, queue int64, ids []int64, reason string) (int, error), done, whyIfNotStuck string,
 ) error {
 	for _, id := range ids {
 		n := 0
-		for _, s := range q.all { // an id does not say which queue has the message
+		for _, s := range q.statuses { // an id does not say which queue has the message
 			found, err := act(ctx, s.ID, []int64{id}, reason)
 			if err != nil {
 				return err
@@ -78,23 +79,23 @@ func (q *Queues) again(ctx context.Context, out *Output, ids []int64, reason str
 			continue
 		}
 		out.Code = verdict.ExitFailed
-		t, err := q.find(ctx, id)
+		m, err := q.findStuck(ctx, id)
 		if err != nil {
 			return err
 		}
-		because := "it is dead: requeue it"
+		why := "it is dead: requeue it"
 		switch {
-		case t.ID == 0:
-			because = unknown
-		case t.Due.IsZero():
+		case m.ID == 0:
+			why = whyIfNotStuck
+		case m.Due.IsZero():
 		case done == "retried":
-			because = "it is due or being attempted already"
+			why = "it is due or being attempted already"
 		case done == "discarded":
-			because = "it is not dead, and will be retried at " + t.Due.Local().Format(time.DateTime)
+			why = "it is not dead, and will be retried at " + m.Due.Local().Format(time.DateTime)
 		default:
-			because = "it will be retried anyway, at " + t.Due.Local().Format(time.DateTime) + `; "msgpath delivery retry" does it now`
+			why = "it will be retried anyway, at " + m.Due.Local().Format(time.DateTime) + `; "msgpath delivery retry" does it now`
 		}
-		fmt.Fprintf(out.Stdout, "%d: not %s: %s\n", id, done, because)
+		fmt.Fprintf(out.Stdout, "%d: not %s: %s\n", id, done, why)
 	}
 	return nil
 }

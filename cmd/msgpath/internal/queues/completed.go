@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// count is the completed messages of a queue in JSON.
-type count struct {
+// completedCounts is the JSON form of one row of CountCompleted.
+type completedCounts struct {
 	Consumer   string `json:"consumer"`
 	Queue      string `json:"queue"`
 	Completed  int64  `json:"completed"`
@@ -18,23 +18,23 @@ type count struct {
 }
 
 // CountCompleted prints how many messages each queue has completed, and how many of them still have their
-// payload. It is no part of Show, because it reads every receipt.
+// payload. It is separate from Show because it reads every receipt (the permanent record of a message).
 func (q *Queues) CountCompleted(ctx context.Context, out *Output) error {
-	if len(q.all) == 0 {
+	if len(q.statuses) == 0 {
 		out.Code = verdict.ExitUnexamined
 		fmt.Fprintln(out.Stderr, "msgpath: no application has used this database yet")
 		return nil
 	}
 	table := [][]string{{"consumer", "queue", "completed", "replayable"}}
-	for _, s := range q.all {
-		all, kept, err := q.Completed(ctx, s.ID)
+	for _, s := range q.statuses {
+		completed, replayable, err := q.Completed(ctx, s.ID)
 		if err == nil && out.JSON {
-			err = json.NewEncoder(out.Stdout).Encode(count{s.Consumer, direction(s.Queue), all, kept})
+			err = json.NewEncoder(out.Stdout).Encode(completedCounts{s.Consumer, direction(s.Queue), completed, replayable})
 		}
 		if err != nil {
 			return err
 		}
-		table = append(table, []string{printable(s.Consumer), direction(s.Queue), strconv.FormatInt(all, 10), strconv.FormatInt(kept, 10)})
+		table = append(table, []string{printable(s.Consumer), direction(s.Queue), strconv.FormatInt(completed, 10), strconv.FormatInt(replayable, 10)})
 	}
 	if out.JSON {
 		return nil

@@ -7,22 +7,22 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-const shownDead = 20 // dead messages in a list for people
+const maxListedDead = 20 // limits the list in text output; JSON output lists all
 
-// Dead lists the dead messages, or shows the given ones whole.
+// Dead lists the dead messages. If ids is not empty, it prints those messages in full instead.
 func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 	for _, id := range ids {
-		t, err := q.find(ctx, id)
+		m, err := q.findStuck(ctx, id)
 		switch {
 		case err != nil:
 			return err
-		case t.ID == 0:
+		case m.ID == 0:
 			out.Code = verdict.ExitFailed
 			fmt.Fprintf(out.Stderr, "msgpath: message %d is not dead, but completed or pending, or does not exist\n", id)
 		case out.JSON:
-			err = t.writeJSON(out.Stdout)
+			err = m.writeJSON(out.Stdout)
 		default:
-			err = t.write(out.Stdout)
+			err = m.writeText(out.Stdout)
 		}
 		if err != nil {
 			return err
@@ -31,27 +31,27 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 	if len(ids) > 0 {
 		return nil
 	}
-	total, listed, first := 0, 0, int64(0)
-	for _, s := range q.all {
+	total, listed, firstID := 0, 0, int64(0)
+	for _, s := range q.statuses {
 		total += s.Dead
-		for t, err := range q.dead(ctx, s.Queue) {
+		for m, err := range q.deadMessages(ctx, s.Queue) {
 			if err != nil {
 				return err
 			}
 			if out.JSON {
-				if err := t.writeJSON(out.Stdout); err != nil {
+				if err := m.writeJSON(out.Stdout); err != nil {
 					return err
 				}
 				continue
 			}
-			if listed == shownDead {
+			if listed == maxListedDead {
 				break
 			}
 			if listed++; listed == 1 {
-				first = t.ID
+				firstID = m.ID
 			}
-			fmt.Fprintf(out.Stdout, "%d  %s %s, %s on %s, after attempt %d:\n%s\n", t.ID, printable(t.Consumer), t.Queue,
-				printable(t.ContentTopic), printable(t.Topic), t.Attempts, wrap("    ", t.reason()))
+			fmt.Fprintf(out.Stdout, "%d  %s %s, %s on %s, after attempt %d:\n%s\n", m.ID, printable(m.Consumer), m.Queue,
+				printable(m.ContentTopic), printable(m.Topic), m.Attempts, wrap("    ", m.lastReason()))
 		}
 	}
 	switch {
@@ -64,7 +64,7 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 		}
 		fmt.Fprintf(out.Stdout, "\nHistory and payload of one:\n  msgpath delivery dead %s %d\n"+
 			"When the cause is repaired, try them again:\n  msgpath delivery requeue %[1]s --all --reason \"…\"\n"+
-			"Or give one up:\n  msgpath delivery discard %[1]s %[2]d --reason \"…\"\n", q.name, first)
+			"Or give one up:\n  msgpath delivery discard %[1]s %[2]d --reason \"…\"\n", q.databaseArg, firstID)
 	}
 	return nil
 }

@@ -23,27 +23,27 @@ import (
 )
 
 const (
-	shownPayload = 512 // bytes of a payload for people
-	pageSize     = 100 // messages in one read or one transaction
-	columns      = 80  // of a terminal
+	maxShownPayloadBytes = 512 // limits the payload in text output
+	pageSize             = 100 // messages per read or per transaction
+	terminalColumns      = 80  // width at which text is wrapped
 )
 
-// tried is a message that was attempted and is not completed.
-type tried struct {
+// A stuckMessage is a message that was attempted and is not completed, in the form that is printed.
+type stuckMessage struct {
 	ID           int64     `json:"id"`
 	Consumer     string    `json:"consumer"`
-	Queue        string    `json:"queue"` // in or out
+	Queue        string    `json:"queue"` // "in" or "out"
 	Topic        string    `json:"topic"`
 	ContentTopic string    `json:"content_topic"`
 	Tenant       string    `json:"tenant"`
 	Key          string    `json:"key"`
 	Attempts     int       `json:"attempts"`
-	Due          time.Time `json:"due,omitzero"` // of a message that is not dead
+	Due          time.Time `json:"due,omitzero"` // time of the next attempt; zero if the message is dead
 	History      []event   `json:"history"`
 	Payload      []byte    `json:"payload"`
 }
 
-// event is a delivery.Event in JSON.
+// event is the JSON form of a delivery.Event.
 type event struct {
 	At      time.Time `json:"at"`
 	Attempt int       `json:"attempt"`
@@ -51,49 +51,49 @@ type event struct {
 	Reason  string    `json:"reason"`
 }
 
-func describe(q delivery.Queue, s delivery.Stuck) tried {
-	t := tried{
+func newStuckMessage(q delivery.Queue, s delivery.Stuck) stuckMessage {
+	stuck := stuckMessage{
 		ID: s.ID, Consumer: q.Consumer, Queue: direction(q), Topic: s.Topic, Tenant: s.Tenant,
 		Key: s.Identity.String(), Attempts: s.Attempts, Due: s.Due,
 	}
 	for _, e := range s.History {
-		t.History = append(t.History, event(e))
+		stuck.History = append(stuck.History, event(e))
 	}
 	m, err := message.Copying.Decode(s.Data) //msgpath:uncounted for an operator, in no node
 	if err == nil {
-		t.ContentTopic, t.Payload = m.GetContentTopic(), m.GetPayload()
+		stuck.ContentTopic, stuck.Payload = m.GetContentTopic(), m.GetPayload()
 	}
-	return t
+	return stuck
 }
 
-// find returns the message with an id. It returns ID 0 for a message that is completed, waits for
-// its first attempt, or does not exist.
-func (q *Queues) find(ctx context.Context, id int64) (tried, error) {
-	for _, s := range q.all {
+// findStuck searches all queues for the stuck message with this id. The result has ID 0 if the message is completed,
+// waits for its first attempt, or does not exist.
+func (q *Queues) findStuck(ctx context.Context, id int64) (stuckMessage, error) {
+	for _, s := range q.statuses {
 		for _, dead := range []bool{true, false} {
 			found, err := q.Stuck(ctx, s.ID, dead, id-1, 1)
 			if err != nil {
-				return tried{}, err
+				return stuckMessage{}, err
 			}
 			if len(found) > 0 && found[0].ID == id {
-				return describe(s.Queue, found[0]), nil
+				return newStuckMessage(s.Queue, found[0]), nil
 			}
 		}
 	}
-	return tried{}, nil
+	return stuckMessage{}, nil
 }
 
-// dead yields the dead messages of a queue.
-func (q *Queues) dead(ctx context.Context, queue delivery.Queue) iter.Seq2[tried, error] {
-	return func(yield func(tried, error) bool) {
+// deadMessages yields the dead messages of a queue.
+func (q *Queues) deadMessages(ctx context.Context, queue delivery.Queue) iter.Seq2[stuckMessage, error] {
+	return func(yield func(stuckMessage, error) bool) {
 		for after, more := int64(0), true; more; {
 			page, err := q.Stuck(ctx, queue.ID, true, after, pageSize)
 			if err != nil {
-				yield(tried{}, err)
+				yield(stuckMessage{}, err)
 				return
 			}
 			for _, s := range page {
-				if !yield(describe(queue, s), nil) {
+				if !yield(newStuckMessage(queue, s), nil) {
 					return
 				}
 				after = s.ID
@@ -103,8 +103,8 @@ func (q *Queues) dead(ctx context.Context, queue delivery.Queue) iter.Seq2[tried
 	}
 }
 
-// title returns the name of a queue, as "billing in".
-func title(q delivery.Queue) string { return printable(q.Consumer) + " " + direction(q) }
+// queueName returns the name of a queue, such as "billing in".
+func queueName(q delivery.Queue) string { return printable(q.Consumer) + " " + direction(q) }
 
 func direction(q delivery.Queue) string {
 	if q.Outgoing {
@@ -113,10 +113,10 @@ func direction(q delivery.Queue) string {
 	return "in"
 }
 
-// reason returns why the last attempt failed.
-func (t tried) reason() string {
-	for _, e := range slices.Backward(t.History) {
-		if reason := cmp.Or(e.Reason, e.What); e.Attempt != 0 { // not of an operator
+// lastReason returns why the last attempt failed.
+func (m stuckMessage) lastReason() string {
+	for _, e := range slices.Backward(m.History) {
+		if reason := cmp.Or(e.Reason, e.What); e.Attempt != 0 { // an operator's actions have Attempt 0
 			return printable(reason)
 		}
 	}
@@ -125,50 +125,50 @@ func (t tried) reason() string {
 
 var oneLine = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
 
-// printable is escape.Line, except that the line breaks and tabs of an error become spaces.
+// printable is like escape.Line, but turns line breaks and tabs, which error texts may contain, into spaces.
 func printable(s string) string { return escape.Line(oneLine.Replace(s)) }
 
 // wrap returns s in lines that fit a terminal and begin with indent.
 func wrap(indent, s string) string {
-	lines := strings.Split(text.WrapSoft(s, columns-len(indent)), "\n")
+	lines := strings.Split(text.WrapSoft(s, terminalColumns-len(indent)), "\n")
 	for i := range lines {
 		lines[i] = indent + strings.TrimSpace(lines[i])
 	}
 	return strings.Join(lines, "\n")
 }
 
-func (t tried) writeJSON(w io.Writer) error {
-	return json.NewEncoder(w).Encode(t) //msgpath:uncounted for an operator, in no node
+func (m stuckMessage) writeJSON(w io.Writer) error {
+	return json.NewEncoder(w).Encode(m) //msgpath:uncounted for an operator, in no node
 }
 
-// write prints everything about a message.
-func (t tried) write(w io.Writer) error {
+// writeText prints everything about a message.
+func (m stuckMessage) writeText(w io.Writer) error {
 	state := "dead"
-	if !t.Due.IsZero() {
-		state = "due at " + t.Due.Local().Format(time.DateTime)
+	if !m.Due.IsZero() {
+		state = "due at " + m.Due.Local().Format(time.DateTime)
 	}
 	var s strings.Builder
-	fmt.Fprintf(&s, "message %d, %s %s: %s after attempt %d\n\n", t.ID, printable(t.Consumer), t.Queue, state, t.Attempts)
-	for _, line := range [][2]string{{"topic", t.Topic}, {"content topic", t.ContentTopic}, {"tenant", t.Tenant}, {"key", t.Key}} {
+	fmt.Fprintf(&s, "message %d, %s %s: %s after attempt %d\n\n", m.ID, printable(m.Consumer), m.Queue, state, m.Attempts)
+	for _, line := range [][2]string{{"topic", m.Topic}, {"content topic", m.ContentTopic}, {"tenant", m.Tenant}, {"key", m.Key}} {
 		if line[1] != "" {
 			fmt.Fprintf(&s, "%-13s  %s\n", line[0], printable(line[1]))
 		}
 	}
 	s.WriteString("\nhistory\n")
-	for _, e := range t.History {
+	for _, e := range m.History {
 		fmt.Fprintf(&s, "%s  attempt %d  %s\n", e.At.Local().Format(time.DateTime), e.Attempt, e.What)
 		if e.Reason != "" {
 			fmt.Fprintln(&s, wrap("    ", printable(e.Reason)))
 		}
 	}
-	fmt.Fprintf(&s, "\npayload, %d bytes\n", len(t.Payload))
-	shown := t.Payload[:min(len(t.Payload), shownPayload)]
-	if utf8.Valid(t.Payload) && !bytes.ContainsFunc(t.Payload, func(r rune) bool { return !unicode.IsPrint(r) && !unicode.IsSpace(r) }) {
-		fmt.Fprintf(&s, "%s\n", bytes.ToValidUTF8(shown, nil)) // without half a character at the end
+	fmt.Fprintf(&s, "\npayload, %d bytes\n", len(m.Payload))
+	shown := m.Payload[:min(len(m.Payload), maxShownPayloadBytes)]
+	if utf8.Valid(m.Payload) && !bytes.ContainsFunc(m.Payload, func(r rune) bool { return !unicode.IsPrint(r) && !unicode.IsSpace(r) }) {
+		fmt.Fprintf(&s, "%s\n", bytes.ToValidUTF8(shown, nil)) // drops a character that the limit has cut in half
 	} else {
 		s.WriteString(hex.Dump(shown))
 	}
-	if len(t.Payload) > shownPayload {
+	if len(m.Payload) > maxShownPayloadBytes {
 		s.WriteString("… the rest is in --json, as base64\n")
 	}
 	_, err := io.WriteString(w, s.String()+"\n")

@@ -24,13 +24,13 @@ import (
 	"github.com/msgpath/msgpath/node"
 )
 
-const connectTimeout = 10 * time.Second // unless the URL sets it
+const connectTimeout = 10 * time.Second // applies unless the URL sets a timeout
 
 // Output is where results go.
 type Output struct {
 	Stdout, Stderr io.Writer
-	JSON           bool // an object in each line, where a result has that form
-	Code           int  // set to the exit code if that is not 0
+	JSON           bool // print one JSON object per line, for results that have a JSON form
+	Code           int  // the exit code, which a command sets only if it is not 0
 }
 
 // Database is what the commands need of an application's database.
@@ -46,60 +46,62 @@ type Database interface {
 // Queues are the queues of an open database.
 type Queues struct {
 	Database
-	// outdated says that the application has not migrated the tables to this release, or is nil. What
-	// needs nothing of the missing migrations works nevertheless.
-	outdated error
+	// outdatedErr is nil unless the application has yet to migrate the tables to this release. Commands that do not
+	// depend on the missing migrations still work.
+	outdatedErr error
 
-	all   []delivery.Status
-	name  string // of the database, for commands to type
-	close func()
+	statuses    []delivery.Status
+	databaseArg string // how the database is written in the commands that the output suggests
+	close       func()
 }
 
 // Close closes the database.
 func (q *Queues) Close() { q.close() }
 
-// Run runs a command. On outdated tables it warns, or gives that as the cause if the command fails.
+// Run calls command. If the tables are outdated, Run prints a warning or, if command fails, names the outdated
+// tables in the error as the cause.
 func (q *Queues) Run(out *Output, command func(*Queues, *Output) error) error {
 	err := command(q, out)
 	switch {
-	case q.outdated == nil:
+	case q.outdatedErr == nil:
 	case err != nil:
-		err = fmt.Errorf("%w (%w)", q.outdated, err)
+		err = fmt.Errorf("%w (%w)", q.outdatedErr, err)
 	default:
-		fmt.Fprintln(out.Stderr, "msgpath:", q.outdated)
+		fmt.Fprintln(out.Stderr, "msgpath:", q.outdatedErr)
 	}
 	return err
 }
 
-// Open opens sqlite:FILE or a PostgreSQL URL, and reads the state of a consumer's queues, or of all for "".
+// Open opens database, which is sqlite:FILE or a PostgreSQL URL, and reads the status of consumer's queues. If
+// consumer is "", it reads the status of all queues.
 func Open(ctx context.Context, database, consumer string) (*Queues, error) {
 	q, err := connect(ctx, database)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", shown(database), err)
+		return nil, fmt.Errorf("%s: %w", shellWord(database), err)
 	}
 	version, latest, err := q.Version(ctx)
 	if err == nil {
-		q.all, err = q.Status(ctx)
+		q.statuses, err = q.Status(ctx)
 	}
 	if version < latest {
-		q.outdated = fmt.Errorf("%s: the tables have version %d, and this msgpath is made for %d: start the upgraded application, "+
-			"which calls Migrate, or use the msgpath of the application's release", shown(database), version, latest)
+		q.outdatedErr = fmt.Errorf("%s: the tables have version %d, and this msgpath is made for %d: start the upgraded application, "+
+			"which calls Migrate, or use the msgpath of the application's release", shellWord(database), version, latest)
 	}
 	pg, isPg := errors.AsType[*pgconn.PgError](err)
 	if isPg && pg.Code == "42P01" || err != nil && strings.Contains(err.Error(), "no such table") {
 		err = errors.New("there are no tables of package delivery: no application has used it with this database")
 	}
 	if err == nil && consumer != "" {
-		q.all = slices.DeleteFunc(q.all, func(s delivery.Status) bool { return s.Consumer != consumer })
-		if len(q.all) == 0 {
+		q.statuses = slices.DeleteFunc(q.statuses, func(s delivery.Status) bool { return s.Consumer != consumer })
+		if len(q.statuses) == 0 {
 			err = fmt.Errorf("there is no consumer %q", consumer)
 		}
 	}
 	if err != nil {
 		q.close()
-		return nil, fmt.Errorf("%s: %w", shown(database), err)
+		return nil, fmt.Errorf("%s: %w", shellWord(database), err)
 	}
-	q.name = shown(database)
+	q.databaseArg = shellWord(database)
 	return q, nil
 }
 
@@ -119,7 +121,7 @@ func connect(ctx context.Context, database string) (*Queues, error) {
 	if !strings.HasPrefix(database, "postgres") {
 		return nil, errors.New("want sqlite:FILE or postgres://USER@HOST/DATABASE")
 	}
-	if _, err := node.ArchiveFile(database); err != nil { // says nothing of a password
+	if _, err := node.ArchiveFile(database); err != nil { // checks the URL, and keeps its password out of the error
 		return nil, errors.Unwrap(err)
 	}
 	config, err := pgxpool.ParseConfig(database)
@@ -136,8 +138,8 @@ func connect(ctx context.Context, database string) (*Queues, error) {
 
 var needsQuotes = regexp.MustCompile(`[^\w:/.,@%+=-]`)
 
-// shown returns the database as a word for a shell, or DATABASE if it may have a password.
-func shown(database string) string {
+// shellWord returns database quoted for a shell, or the placeholder DATABASE if it may contain a password.
+func shellWord(database string) string {
 	if redact.HasPassword(database) {
 		return "DATABASE"
 	}
@@ -147,8 +149,9 @@ func shown(database string) string {
 	return database
 }
 
-// health diagnoses a queue. Tables that the application has not migrated yet hold no reports.
-func (q *Queues) health(ctx context.Context, s delivery.Status) (delivery.Health, error) {
+// diagnose returns the health of a queue. Tables that the application has not migrated yet may lack the columns for
+// process reports. diagnose then tries again, and hides the methods of delivery.Monitor, which read those columns.
+func (q *Queues) diagnose(ctx context.Context, s delivery.Status) (delivery.Health, error) {
 	h, err := delivery.Diagnose(ctx, q.Database, s)
 	pg, isPg := errors.AsType[*pgconn.PgError](err)
 	if isPg && pg.Code == "42703" || err != nil && strings.Contains(err.Error(), "no such column") {

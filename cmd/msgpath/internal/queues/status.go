@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// state is a queue and what is wrong with it. Its JSON is that of Status.
-type state struct {
+// queueState holds the figures and problems of one queue. It is a line of "msgpath delivery status --json".
+type queueState struct {
 	Cause       delivery.Cause `json:"cause,omitempty"`
 	Consumer    string         `json:"consumer"`
 	Dead        int            `json:"dead"`
@@ -26,40 +26,40 @@ type state struct {
 	Unconfirmed int            `json:"unconfirmed"`
 }
 
-// wrong reports whether somebody must act. Attempts that fail and confirmations that are late do not
-// count until their messages are stalled.
-func (s state) wrong() bool {
+// needsAction reports whether an operator must intervene. Failing attempts and late confirmations need no action
+// until their messages are stalled.
+func (s queueState) needsAction() bool {
 	return s.Dead > 0 || s.Stalled > 0 || s.Cause == delivery.CauseUnaccepted || s.Cause == delivery.CauseNoProcess
 }
 
-func (q *Queues) examine(ctx context.Context, s delivery.Status) (state, error) {
-	h, err := q.health(ctx, s)
+func (q *Queues) readState(ctx context.Context, s delivery.Status) (queueState, error) {
+	h, err := q.diagnose(ctx, s)
 	if err != nil {
-		return state{}, err
+		return queueState{}, err
 	}
-	st := state{
+	st := queueState{
 		Consumer: s.Consumer, Queue: direction(s.Queue), Pending: s.Pending, Retries: s.Retries, Dead: s.Dead, Oldest: s.Oldest.Seconds(),
-		Unconfirmed: h.Unconfirmed, Stalled: h.Stalled, Cause: h.Trouble.Cause, Problems: []string{}, // not null in JSON
+		Unconfirmed: h.Unconfirmed, Stalled: h.Stalled, Cause: h.Trouble.Cause, Problems: []string{}, // so that JSON has [] and not null
 	}
-	say := func(format string, args ...any) { st.Problems = append(st.Problems, fmt.Sprintf(format, args...)) }
+	addProblem := func(format string, args ...any) { st.Problems = append(st.Problems, fmt.Sprintf(format, args...)) }
 	if s.Dead > 0 {
-		say("%d dead, no longer retried", s.Dead)
+		addProblem("%d dead, no longer retried", s.Dead)
 	}
 	switch detail := printable(h.Trouble.Detail); {
 	case h.Stalled > 0:
-		say("%d stalled: %s", h.Stalled, detail)
+		addProblem("%d stalled: %s", h.Stalled, detail)
 	case h.Trouble.Cause == delivery.CauseUnconfirmed && h.Unconfirmed > 0:
-		say("%d unconfirmed: %s", h.Unconfirmed, detail)
+		addProblem("%d unconfirmed: %s", h.Unconfirmed, detail)
 	case detail != "":
-		say("%s", detail)
+		addProblem("%s", detail)
 	}
 	if s.Retries > 0 && h.Unconfirmed == 0 && h.Trouble.Cause != delivery.CauseFailing {
 		first, err := q.Stuck(ctx, s.ID, false, 0, 1)
 		if err != nil {
-			return state{}, err
+			return queueState{}, err
 		}
-		for _, m := range first { // none if it was completed meanwhile
-			say("%d will be retried. Message %d: %s", s.Retries, m.ID, describe(s.Queue, m).reason())
+		for _, m := range first { // first is empty if the messages were completed meanwhile
+			addProblem("%d will be retried. Message %d: %s", s.Retries, m.ID, newStuckMessage(s.Queue, m).lastReason())
 		}
 	}
 	return st, nil
@@ -70,12 +70,12 @@ func (q *Queues) Show(ctx context.Context, out *Output) error {
 	table := [][]string{{"consumer", "queue", "pending", "retries", "dead", "oldest", "unconfirmed", "stalled"}}
 	var advice strings.Builder
 	dead := 0
-	for _, s := range q.all {
-		st, err := q.examine(ctx, s)
+	for _, s := range q.statuses {
+		st, err := q.readState(ctx, s)
 		if err != nil {
 			return err
 		}
-		if dead += s.Dead; st.wrong() {
+		if dead += s.Dead; st.needsAction() {
 			out.Code = verdict.ExitFailed
 		}
 		if out.JSON {
@@ -95,15 +95,15 @@ func (q *Queues) Show(ctx context.Context, out *Output) error {
 			unconfirmed, strconv.Itoa(st.Stalled),
 		})
 		for _, p := range st.Problems {
-			fmt.Fprintln(&advice, wrap("", title(s.Queue)+": "+p))
+			fmt.Fprintln(&advice, wrap("", queueName(s.Queue)+": "+p))
 		}
 	}
 	switch {
-	case len(q.all) == 0:
+	case len(q.statuses) == 0:
 		out.Code = verdict.ExitUnexamined
 		advice.WriteString("No application has used this database yet.\n")
 	case dead > 0:
-		fmt.Fprintf(&advice, "\nSee why messages died:\n  msgpath delivery dead %s\n", q.name)
+		fmt.Fprintf(&advice, "\nSee why messages died:\n  msgpath delivery dead %s\n", q.databaseArg)
 	case advice.Len() == 0:
 		advice.WriteString("No message is dead or stalled.\n")
 	}

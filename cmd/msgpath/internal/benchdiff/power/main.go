@@ -2,14 +2,15 @@
 // slowdown, and how often it calls identical builds different. It prints a Markdown table and
 // exits with 1 if a goal is missed.
 //
-// A trial times identical builds in both scenarios. Each scenario then counts as one comparison, with
-// the whole false-positive rate, as bench-diff --scenario would judge it.
+// Each trial first times identical builds (an A/A comparison) in both scenarios. Each scenario counts as a
+// comparison of its own, with the whole false-positive rate, as it would with bench-diff --scenario.
 //
-// The program is its own worker. A slowdown is extra hashing per message on the path zerocopy,
-// with the dose calibrated once before the trials. The other paths of such a trial are those
-// of the preceding A/A trial, since nothing is planted in them. So is the number of rounds: a
-// constant slowdown does not change the variance from which a pilot chooses it. The planted series
-// runs by itself, so its rounds follow each other more closely than in a whole comparison.
+// The program also serves as its own worker process. It plants a slowdown by computing extra hashes for each message
+// on the path zerocopy, and calibrates the number of hashes once before the trials. Only that path is timed again
+// with the slowdown. The other paths have no slowdown, so their results are taken from the preceding A/A comparison.
+// The number of rounds is taken from there too: a constant slowdown does not change the variance from which the
+// pilot chooses that number. The slowed path runs by itself, so its rounds follow each other more closely than
+// in a whole comparison.
 package main
 
 import (
@@ -35,39 +36,41 @@ import (
 
 func main() {
 	trials := flag.Int("trials", 10, "trials of each slowdown; each also compares identical builds in both scenarios")
-	dose := flag.Int("worker", -1, "be a worker that computes so many extra hashes per message and node")
+	extraHashes := flag.Int("worker", -1, "be a worker that computes so many extra hashes per message and node")
 	flag.Parse()
 	var err error
-	if *dose >= 0 {
-		err = serve(context.Background(), *dose)
+	if *extraHashes >= 0 {
+		err = serve(context.Background(), *extraHashes)
 	} else {
-		err = study(context.Background(), *trials)
+		err = runTrials(context.Background(), *trials)
 	}
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-func serve(ctx context.Context, dose int) error {
+func serve(ctx context.Context, extraHashes int) error {
 	o := bench.DefaultOptions()
 	o.Messages, o.OneCPU = benchdiff.DefaultMessages, true
 	o.Extra = func(string, counters.Set, []byte) {
 		var sum [sha256.Size]byte
-		for range dose {
+		for range extraHashes {
 			sum = sha256.Sum256(sum[:]) //msgpath:uncounted only timing may notice it
 		}
 	}
 	return bench.Serve(ctx, o, os.Stdin, os.Stdout)
 }
 
-func worker(dose int) []string { return []string{os.Args[0], "-worker", strconv.Itoa(dose)} }
-
-// measure times a series with a dose planted after the change.
-func measure(ctx context.Context, dose, count int, s verdict.Series) (benchdiff.Results, error) {
-	return benchdiff.Timing{Workers: [2][]string{worker(0), worker(dose)}, Rounds: count}.Run(ctx, []verdict.Series{s})
+func workerCommand(extraHashes int) []string {
+	return []string{os.Args[0], "-worker", strconv.Itoa(extraHashes)}
 }
 
-// compare returns what bench-diff would print for all parts together.
+// measure times s for roundCount rounds, with extraHashes planted in the build after the change.
+func measure(ctx context.Context, extraHashes, roundCount int, s verdict.Series) (benchdiff.Results, error) {
+	return benchdiff.Timing{Workers: [2][]string{workerCommand(0), workerCommand(extraHashes)}, Rounds: roundCount}.Run(ctx, []verdict.Series{s})
+}
+
+// compare joins parts and returns the times that bench-diff would print for them.
 func compare(parts ...benchdiff.Results) ([]diff.Time, error) {
 	all := benchdiff.Join(parts...)
 	result := diff.Compare(all[0], all[1], diff.Options{})
@@ -77,21 +80,22 @@ func compare(parts ...benchdiff.Results) ([]diff.Time, error) {
 	return result.Times, nil
 }
 
-// A plant is a slowdown of one series, with the outcome of its trials.
-type plant struct {
+// A plantedSlowdown is a deliberate slowdown of one series, with the outcome of its trials.
+type plantedSlowdown struct {
 	verdict.Series
-	slowdown float64
-	dose     int
+	fraction    float64 // intended increase in time; 0.05 is 5 %
+	extraHashes int     // per message and node; set by calibrate
 
-	detected int
-	ratios   []float64 // as reported
-	seconds  []float64 // to time all paths of the scenario
+	detected int       // number of trials that called the series slower
+	ratios   []float64 // the ratio that each trial reported
+	seconds  []float64 // how long each A/A comparison took to time all paths of the scenario
 }
 
-// calibrate scales down a dose that is large enough to be measured precisely.
-func (p *plant) calibrate(ctx context.Context) error {
-	const large, count = 1000, 40
-	results, err := measure(ctx, large, count, p.Series)
+// calibrate sets p.extraHashes. It times enough hashes for a precise measurement, and scales their number down to
+// p.fraction.
+func (p *plantedSlowdown) calibrate(ctx context.Context) error {
+	const manyHashes, roundCount = 1000, 40
+	results, err := measure(ctx, manyHashes, roundCount, p.Series)
 	if err != nil {
 		return err
 	}
@@ -99,23 +103,24 @@ func (p *plant) calibrate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.dose = int(math.Round(large * p.slowdown / (times[0].Ratio - 1)))
+	p.extraHashes = int(math.Round(manyHashes * p.fraction / (times[0].Ratio - 1)))
 	return nil
 }
 
-// try replaces the plant's series in the results of identical builds.
-func (p *plant) try(ctx context.Context, identical []benchdiff.Results) error {
-	count := 0
+// runTrial times p's series with the slowdown, and records whether the slowdown is detected. The results of the
+// other series come from identical, the results of an A/A comparison.
+func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Results) error {
+	roundCount := 0
 	for _, part := range identical {
-		count += len(part[0].Index().RunsOf(p.Series))
+		roundCount += len(part[0].Index().RunsOf(p.Series))
 	}
-	planted, err := measure(ctx, p.dose, count, p.Series)
+	planted, err := measure(ctx, p.extraHashes, roundCount, p.Series)
 	if err != nil {
 		return err
 	}
-	parts, others := []benchdiff.Results{planted}, func(s verdict.Series, _ int) bool { return s != p.Series }
+	parts, isOtherSeries := []benchdiff.Results{planted}, func(s verdict.Series, _ int) bool { return s != p.Series }
 	for _, part := range identical {
-		parts = append(parts, benchdiff.Results{part[0].Only(others), part[1].Only(others)})
+		parts = append(parts, benchdiff.Results{part[0].Only(isOtherSeries), part[1].Only(isOtherSeries)})
 	}
 	times, err := compare(parts...)
 	if err != nil {
@@ -128,15 +133,15 @@ func (p *plant) try(ctx context.Context, identical []benchdiff.Results) error {
 	return nil
 }
 
-// identical times all paths of each plant's scenario with nothing planted. alarms is the number of
-// scenarios that were called different.
-func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results, alarms int, err error) {
-	series, err := interleave.Offered(ctx, worker(0))
+// timeIdenticalBuilds times all paths in the scenario of each slowdown, with nothing planted. falsePositives is the
+// number of scenarios in which the builds were called different.
+func timeIdenticalBuilds(ctx context.Context, slowdowns []*plantedSlowdown) (parts []benchdiff.Results, falsePositives int, err error) {
+	series, err := interleave.Offered(ctx, workerCommand(0))
 	if err != nil {
 		return nil, 0, err
 	}
-	timing := benchdiff.Timing{Workers: [2][]string{worker(0), worker(0)}, Compared: len(series)}
-	for _, p := range plants {
+	timing := benchdiff.Timing{Workers: [2][]string{workerCommand(0), workerCommand(0)}, Compared: len(series)}
+	for _, p := range slowdowns {
 		began := time.Now()
 		part, err := timing.Run(ctx, slices.DeleteFunc(slices.Clone(series), func(s verdict.Series) bool { return s.Scenario != p.Scenario }))
 		if err != nil {
@@ -150,10 +155,10 @@ func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results,
 		}
 		logTimes("identical", times)
 		if slices.ContainsFunc(times, func(t diff.Time) bool { return t.Answer != diff.NoChange }) {
-			alarms++
+			falsePositives++
 		}
 	}
-	return parts, alarms, nil
+	return parts, falsePositives, nil
 }
 
 func logTimes(trial string, times []diff.Time) {
@@ -162,53 +167,53 @@ func logTimes(trial string, times []diff.Time) {
 	}
 }
 
-func study(ctx context.Context, trials int) error {
+func runTrials(ctx context.Context, trials int) error {
 	if trials < 1 {
 		return fmt.Errorf("-trials must be at least 1, got %d", trials)
 	}
-	plants := []*plant{
-		{Series: verdict.Series{Scenario: bench.Micro, Path: "zerocopy"}, slowdown: 0.05},
-		{Series: verdict.Series{Scenario: bench.Macro, Path: "zerocopy"}, slowdown: 0.10},
+	slowdowns := []*plantedSlowdown{
+		{Series: verdict.Series{Scenario: bench.Micro, Path: "zerocopy"}, fraction: 0.05},
+		{Series: verdict.Series{Scenario: bench.Macro, Path: "zerocopy"}, fraction: 0.10},
 	}
-	for _, p := range plants {
+	for _, p := range slowdowns {
 		if err := p.calibrate(ctx); err != nil {
 			return err
 		}
 	}
-	alarms := 0
+	falsePositives := 0
 	for range trials {
-		parts, different, err := identical(ctx, plants)
+		parts, different, err := timeIdenticalBuilds(ctx, slowdowns)
 		if err != nil {
 			return err
 		}
-		alarms += different
-		for _, p := range plants {
-			if err := p.try(ctx, parts); err != nil {
+		falsePositives += different
+		for _, p := range slowdowns {
+			if err := p.runTrial(ctx, parts); err != nil {
 				return err
 			}
 		}
 	}
-	return report(plants, trials, alarms)
+	return report(slowdowns, trials, falsePositives)
 }
 
-func report(plants []*plant, trials, alarms int) (missed error) {
+func report(slowdowns []*plantedSlowdown, trials, falsePositives int) (missedErr error) {
 	rows := [][]string{{"trial", "goal", "measured", "outcome"}}
-	add := func(trial, goal, measured string, met bool) {
+	addRow := func(trial, goal, measured string, met bool) {
 		outcome := "met"
 		if !met {
-			outcome, missed = "MISSED", fmt.Errorf("missed: %s", trial)
+			outcome, missedErr = "MISSED", fmt.Errorf("missed: %s", trial)
 		}
 		rows = append(rows, []string{trial, goal, measured, outcome})
 	}
-	for _, p := range plants {
-		add(fmt.Sprintf("%.0f %% planted in %s", 100*p.slowdown, p.Name()), "slower in 9 of 10",
+	for _, p := range slowdowns {
+		addRow(fmt.Sprintf("%.0f %% planted in %s", 100*p.fraction, p.Name()), "slower in 9 of 10",
 			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detected, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detected >= 9*trials)
 	}
-	add("identical builds, all paths of one scenario", "different in at most 1 of 20", fmt.Sprintf("%d of %d", alarms, trials*len(plants)), 20*alarms <= trials*len(plants))
+	addRow("identical builds, all paths of one scenario", "different in at most 1 of 20", fmt.Sprintf("%d of %d", falsePositives, trials*len(slowdowns)), 20*falsePositives <= trials*len(slowdowns))
 	limit := rounds.Limit.Seconds()
-	for _, p := range plants {
-		add("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit), fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= limit)
+	for _, p := range slowdowns {
+		addRow("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit), fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= limit)
 	}
 	fmt.Print(verdict.Table(rows, len(rows[0]), true))
-	return missed
+	return missedErr
 }
