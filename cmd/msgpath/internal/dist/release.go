@@ -38,7 +38,9 @@ func (r *release) writeTar(w io.Writer) error {
 	compressed := gzip.NewWriter(w)
 	archive := tar.NewWriter(compressed)
 	for _, f := range r.files {
-		header := &tar.Header{Name: r.name + "/" + f.name, Mode: int64(f.mode), Size: int64(len(f.content)), ModTime: r.modTime}
+		header := &tar.Header{
+			Name: r.name + "/" + f.name, Mode: int64(f.mode), Size: int64(len(f.content)), ModTime: r.modTime,
+		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}

@@ -27,9 +27,14 @@ const (
 	blockData       = 16
 	blockRefNames   = 17
 
-	symbolSize, relocSize, refNameSize = 21, 23, 16
+	// Sizes of the entries of blocks, in bytes.
+	symbolSize  = 21
+	relocSize   = 23
+	refNameSize = 16
 
-	kindText, kindTextFIPS = 1, 2
+	// Kinds of symbols that are functions.
+	kindText     = 1
+	kindTextFIPS = 2
 )
 
 // symbolBlocks maps the special package indexes of goobj (PkgIdxNone, PkgIdxHashed64, PkgIdxHashed and PkgIdxSelf)

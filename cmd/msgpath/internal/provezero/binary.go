@@ -44,7 +44,8 @@ func openExecutable(path string) (*executable, error) {
 	}
 	typesStart, typesEnd := typeRange(symbols)
 	if typesStart == 0 || typesStart >= typesEnd {
-		return nil, fmt.Errorf("provezero: read %s: the types lie from %#x to %#x: unknown layout", path, typesStart, typesEnd)
+		return nil, fmt.Errorf("provezero: read %s: the types lie from %#x to %#x: unknown layout",
+			path, typesStart, typesEnd)
 	}
 	for _, s := range f.Sections {
 		if s.Flags&elf.SHF_ALLOC == 0 || s.Type != elf.SHT_PROGBITS || strings.HasSuffix(s.Name, ".gopclntab") {

@@ -155,7 +155,8 @@ type comparison struct {
 func compare(actual, reference object) comparison {
 	c := comparison{differences: make(map[string]string)}
 	if actual.initTaskSize != reference.initTaskSize {
-		c.differences["init task"] = fmt.Sprintf("%s bytes, without the calls %s", actual.initTaskSize, reference.initTaskSize)
+		c.differences["init task"] = fmt.Sprintf("%s bytes, without the calls %s",
+			actual.initTaskSize, reference.initTaskSize)
 	}
 	names := maps.Clone(actual.functions)
 	maps.Copy(names, reference.functions)

@@ -21,7 +21,8 @@ func (p *proof) probeBinaries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	symbols, sites := production.countersSymbols(p.countersPath), production.siteNames(p.searchedSites, "")
+	symbols := production.countersSymbols(p.countersPath)
+	sites := production.siteNames(p.searchedSites, "")
 
 	// A site's name may also occur in a log message, and a short name in any bytes. So link again with renamed sites,
 	// which changes only the sites' own literals. The counting binary then has renamed sites too, which shows that
@@ -42,7 +43,8 @@ func (p *proof) probeBinaries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	symbols, sites = counting.countersSymbols(p.countersPath), counting.siteNames(p.searchedSites, suffix)
+	symbols = counting.countersSymbols(p.countersPath)
+	sites = counting.siteNames(p.searchedSites, suffix)
 	missing := lists.Except(p.linkedSites, sites)
 	p.addRow("counting: counters symbols", "host", formatShare(symbols, counting.symbols), len(symbols) > 0, nil)
 	p.addRow("counting: names of sites", "host", formatShare(sites, p.searchedSites), len(missing) == 0, missing)

@@ -11,22 +11,26 @@ import (
 
 // Requeue makes the dead messages among ids due, so that they are attempted again.
 func (q *Queues) Requeue(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.applyToEach(ctx, out, ids, reason, q.Database.Requeue, "requeued", "it is completed or pending, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Requeue, "requeued",
+		"it is completed or pending, or does not exist")
 }
 
 // Retry makes the messages among ids that wait for their next attempt due at once.
 func (q *Queues) Retry(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.applyToEach(ctx, out, ids, reason, q.Database.Retry, "retried", "it is completed, due or being attempted, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Retry, "retried",
+		"it is completed, due or being attempted, or does not exist")
 }
 
 // Discard marks the dead messages among ids as completed, without processing them.
 func (q *Queues) Discard(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.applyToEach(ctx, out, ids, reason, q.Database.Discard, "discarded", "it is completed or pending, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Discard, "discarded",
+		"it is completed or pending, or does not exist")
 }
 
 // Replay makes the completed messages among ids due again.
 func (q *Queues) Replay(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.applyToEach(ctx, out, ids, reason, q.Database.Replay, "replayed", "its payload is deleted, or it is pending, or does not exist")
+	return q.applyToEach(ctx, out, ids, reason, q.Database.Replay, "replayed",
+		"its payload is deleted, or it is pending, or does not exist")
 }
 
 // RequeueAll makes all dead messages due.

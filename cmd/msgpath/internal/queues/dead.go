@@ -31,7 +31,8 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 	if len(ids) > 0 {
 		return nil
 	}
-	total, listed, firstID := 0, 0, int64(0)
+	total, listed := 0, 0
+	var firstID int64
 	for _, s := range q.statuses {
 		total += s.Dead
 		for m, err := range q.deadMessages(ctx, s.Queue) {
@@ -47,7 +48,8 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 			if listed == maxListedDead {
 				break
 			}
-			if listed++; listed == 1 {
+			listed++
+			if listed == 1 {
 				firstID = m.ID
 			}
 			fmt.Fprintf(out.Stdout, "%d  %s %s, %s on %s, after attempt %d:\n%s\n", m.ID, printable(m.Consumer), m.Queue,

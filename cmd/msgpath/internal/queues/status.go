@@ -39,7 +39,8 @@ func (q *Queues) readState(ctx context.Context, s delivery.Status) (queueState, 
 	}
 	st := queueState{
 		Consumer: s.Consumer, Queue: direction(s.Queue), Pending: s.Pending, Retries: s.Retries, Dead: s.Dead, Oldest: s.Oldest.Seconds(),
-		Unconfirmed: h.Unconfirmed, Stalled: h.Stalled, Cause: h.Trouble.Cause, Problems: []string{}, // so that JSON has [] and not null
+		Unconfirmed: h.Unconfirmed, Stalled: h.Stalled, Cause: h.Trouble.Cause,
+		Problems: []string{}, // so that JSON has [] and not null
 	}
 	addProblem := func(format string, args ...any) { st.Problems = append(st.Problems, fmt.Sprintf(format, args...)) }
 	if s.Dead > 0 {
@@ -75,7 +76,8 @@ func (q *Queues) Show(ctx context.Context, out *Output) error {
 		if err != nil {
 			return err
 		}
-		if dead += s.Dead; st.needsAction() {
+		dead += s.Dead
+		if st.needsAction() {
 			out.Code = verdict.ExitFailed
 		}
 		if out.JSON {

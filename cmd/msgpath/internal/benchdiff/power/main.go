@@ -51,7 +51,8 @@ func main() {
 
 func serve(ctx context.Context, extraHashes int) error {
 	o := bench.DefaultOptions()
-	o.Messages, o.OneCPU = benchdiff.DefaultMessages, true
+	o.Messages = benchdiff.DefaultMessages
+	o.OneCPU = true
 	o.Extra = func(string, counters.Set, []byte) {
 		var sum [sha256.Size]byte
 		for range extraHashes {
@@ -67,7 +68,8 @@ func workerCommand(extraHashes int) []string {
 
 // measure times s for roundCount rounds, with extraHashes planted in the build after the change.
 func measure(ctx context.Context, extraHashes, roundCount int, s verdict.Series) (benchdiff.Results, error) {
-	return benchdiff.Timing{Workers: [2][]string{workerCommand(0), workerCommand(extraHashes)}, Rounds: roundCount}.Run(ctx, []verdict.Series{s})
+	return benchdiff.Timing{Workers: [2][]string{workerCommand(0), workerCommand(extraHashes)}, Rounds: roundCount}.
+		Run(ctx, []verdict.Series{s})
 }
 
 // compare joins parts and returns the times that bench-diff would print for them.
@@ -118,7 +120,8 @@ func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Re
 	if err != nil {
 		return err
 	}
-	parts, isOtherSeries := []benchdiff.Results{planted}, func(s verdict.Series, _ int) bool { return s != p.Series }
+	parts := []benchdiff.Results{planted}
+	isOtherSeries := func(s verdict.Series, _ int) bool { return s != p.Series }
 	for _, part := range identical {
 		parts = append(parts, benchdiff.Results{part[0].Only(isOtherSeries), part[1].Only(isOtherSeries)})
 	}
@@ -127,7 +130,8 @@ func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Re
 		return err
 	}
 	logTimes("planted", times[:1])
-	if p.ratios = append(p.ratios, times[0].Ratio); times[0].Answer == diff.Slower {
+	p.ratios = append(p.ratios, times[0].Ratio)
+	if times[0].Answer == diff.Slower {
 		p.detected++
 	}
 	return nil
@@ -135,7 +139,9 @@ func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Re
 
 // timeIdenticalBuilds times all paths in the scenario of each slowdown, with nothing planted. falsePositives is the
 // number of scenarios in which the builds were called different.
-func timeIdenticalBuilds(ctx context.Context, slowdowns []*plantedSlowdown) (parts []benchdiff.Results, falsePositives int, err error) {
+func timeIdenticalBuilds(ctx context.Context, slowdowns []*plantedSlowdown) (
+	parts []benchdiff.Results, falsePositives int, err error,
+) {
 	series, err := interleave.Offered(ctx, workerCommand(0))
 	if err != nil {
 		return nil, 0, err
@@ -147,7 +153,8 @@ func timeIdenticalBuilds(ctx context.Context, slowdowns []*plantedSlowdown) (par
 		if err != nil {
 			return nil, 0, err
 		}
-		parts, p.seconds = append(parts, part), append(p.seconds, time.Since(began).Seconds())
+		parts = append(parts, part)
+		p.seconds = append(p.seconds, time.Since(began).Seconds())
 		log.Printf("%s took %.0f s", p.Scenario, time.Since(began).Seconds())
 		times, err := compare(part)
 		if err != nil {
@@ -201,7 +208,8 @@ func report(slowdowns []*plantedSlowdown, trials, falsePositives int) (missedErr
 	addRow := func(trial, goal, measured string, met bool) {
 		outcome := "met"
 		if !met {
-			outcome, missedErr = "MISSED", fmt.Errorf("missed: %s", trial)
+			outcome = "MISSED"
+			missedErr = fmt.Errorf("missed: %s", trial)
 		}
 		rows = append(rows, []string{trial, goal, measured, outcome})
 	}
@@ -209,10 +217,13 @@ func report(slowdowns []*plantedSlowdown, trials, falsePositives int) (missedErr
 		addRow(fmt.Sprintf("%.0f %% planted in %s", 100*p.fraction, p.Name()), "slower in 9 of 10",
 			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detected, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detected >= 9*trials)
 	}
-	addRow("identical builds, all paths of one scenario", "different in at most 1 of 20", fmt.Sprintf("%d of %d", falsePositives, trials*len(slowdowns)), 20*falsePositives <= trials*len(slowdowns))
+	addRow("identical builds, all paths of one scenario", "different in at most 1 of 20",
+		fmt.Sprintf("%d of %d", falsePositives, trials*len(slowdowns)), 20*falsePositives <= trials*len(slowdowns))
 	limit := rounds.Limit.Seconds()
 	for _, p := range slowdowns {
-		addRow("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit), fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= limit)
+		addRow("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit),
+			fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)),
+			slices.Max(p.seconds) <= limit)
 	}
 	fmt.Print(verdict.Table(rows, len(rows[0]), true))
 	return missedErr
