@@ -15,12 +15,12 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// databaseFlag is a flag of both benchmarks of package delivery.
+// databaseFlag is the --database flag of bench inbox and bench sustained, the two benchmarks of package delivery.
 type databaseFlag struct {
 	Database string `default:"disk" placeholder:"DATABASE" help:"disk (an SQLite file in a temporary directory), sqlite:FILE (created for each scenario and removed), postgres:private (a temporary PostgreSQL server, on disk with fsync), postgres:tmpfs (the same in memory) or postgres://USER@HOST/DATABASE (creates and drops databases on that server). Default: disk."`
 }
 
-// inboxCommand measures the baseline.
+// inboxCommand measures how fast the inbox accepts and handles messages. Its results have the type inbox.Baseline.
 type inboxCommand struct {
 	Runs       int   `default:"1" help:"Runs of all scenarios. Default: 1."`
 	Iterations int   `default:"${iterations}" help:"Messages accepted in each scenario. Default: ${iterations}."`
@@ -31,7 +31,7 @@ type inboxCommand struct {
 
 // Run prints the result as JSON.
 func (c *inboxCommand) Run(ctx context.Context, out *output) error {
-	c.forgetEnvironment()
+	c.unsetPostgresEnv()
 	runs, err := bench.BaselineOptions{
 		Database: c.Database, Runs: c.Runs, Iterations: c.Iterations, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
@@ -41,17 +41,18 @@ func (c *inboxCommand) Run(ctx context.Context, out *output) error {
 	return out.requireGoals(runs)
 }
 
-// requireGoals fails the command for each missed speedup goal, unless a run is invalid already.
+// requireGoals prints each speedup goal that runs missed, and sets the exit code to ExitFailed unless a run is
+// already invalid. It returns an error if runs have no goals.
 func (o *output) requireGoals(runs []inbox.Baseline) error {
-	goals := false
+	hasGoals := false
 	for _, run := range runs {
-		goals = goals || slices.ContainsFunc(run.Controls, func(c inbox.Control) bool { return c.LeastGain > 0 })
+		hasGoals = hasGoals || slices.ContainsFunc(run.Controls, func(c inbox.Control) bool { return c.LeastGain > 0 })
 		for _, missed := range run.MissedGoals() {
 			fmt.Fprintln(o.stderr, "msgpath:", escape.Line(missed))
 			o.code = outcome.Worst(o.code, verdict.ExitFailed)
 		}
 	}
-	if !goals {
+	if !hasGoals {
 		return errors.New("--strict: the results have no speedup goals; those of bench inbox have")
 	}
 	return nil
@@ -67,16 +68,16 @@ type sustainedCommand struct {
 
 // Run prints the result as JSON.
 func (c *sustainedCommand) Run(ctx context.Context, out *output) error {
-	c.forgetEnvironment()
+	c.unsetPostgresEnv()
 	run, err := bench.SustainedOptions{
 		Database: c.Database, Seconds: c.Seconds, RecoverySeconds: c.RecoverySeconds, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
 	return printInbox(ctx, out, err, run)
 }
 
-// forgetEnvironment unsets PGHOST, PGSERVICE and the like, which the driver would use for a
-// private server too.
-func (f databaseFlag) forgetEnvironment() {
+// unsetPostgresEnv unsets PGHOST, PGSERVICE and the like, unless --database is a URL. The driver would otherwise
+// apply them to the benchmark's own temporary server.
+func (f databaseFlag) unsetPostgresEnv() {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "PG") && !strings.Contains(f.Database, "://") {
 			os.Unsetenv(name)
@@ -84,16 +85,17 @@ func (f databaseFlag) forgetEnvironment() {
 	}
 }
 
-// printInbox prints runs, and on stderr what is wrong with them.
+// printInbox prints runs on stdout and their problems on stderr. If the benchmark failed with runErr, it returns that
+// error instead.
 func printInbox[Run interface {
 	inbox.Baseline | inbox.Sustained
 	Problems() []string
-}](ctx context.Context, out *output, err error, runs ...Run) error {
-	if ctx.Err() != nil { // whatever went wrong then
+}](ctx context.Context, out *output, runErr error, runs ...Run) error {
+	if ctx.Err() != nil { // report the interruption, whatever runErr is
 		return ctx.Err()
 	}
-	if err != nil {
-		return err
+	if runErr != nil {
+		return runErr
 	}
 	for _, r := range runs {
 		for _, problem := range r.Problems() {

@@ -26,7 +26,7 @@ func TestInboxProvesNothing(t *testing.T) {
 func TestForgetEnvironment(t *testing.T) {
 	for database, want := range map[string]string{"postgres://localhost/x": "5433", "postgres:private": ""} {
 		t.Setenv("PGPORT", "5433")
-		databaseFlag{database}.forgetEnvironment()
+		databaseFlag{database}.unsetPostgresEnv()
 		if got := os.Getenv("PGPORT"); got != want {
 			t.Errorf("%s: PGPORT is %q, want %q", database, got, want)
 		}

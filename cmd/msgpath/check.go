@@ -8,10 +8,10 @@ import (
 
 type checkCommand struct{ check.Command }
 
-// Help follows the summary in msgpath check --help.
+// Help returns the text that kong prints after the summary in msgpath check --help.
 func (*checkCommand) Help() string { return check.Help }
 
-// Run compares the working tree with its base.
+// Run compares the working tree with the base commit.
 func (c *checkCommand) Run(ctx context.Context, out *output) (err error) {
 	out.code, err = c.Execute(ctx, "msgpath check", out.stdout, out.stderr)
 	return err

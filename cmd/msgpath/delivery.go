@@ -18,14 +18,14 @@ type deliveryCommand struct {
 	Completed deliveryCompletedCommand `cmd:"" help:"Count completed messages, including discarded ones. Reads all receipts."`
 }
 
-// deliveryDatabase is an application's database, as the command line names it.
+// deliveryDatabase is the argument and the flag that select an application's database and its queues.
 type deliveryDatabase struct {
 	Database string `arg:"" help:"sqlite:FILE or postgres://USER@HOST/DATABASE (best with the password in PGPASSWORD or ~/.pgpass)."`
 	Consumer string `placeholder:"NAME" help:"Only the queues of this consumer. Default: all."`
 }
 
-// use opens the database for a command, and passes on its exit code.
-func (d deliveryDatabase) use(ctx context.Context, out *output, json bool, run func(*queues.Queues, *queues.Output) error) error {
+// withQueues opens the database, calls run with its queues, and copies the resulting exit code to out.
+func (d deliveryDatabase) withQueues(ctx context.Context, out *output, json bool, run func(*queues.Queues, *queues.Output) error) error {
 	q, err := queues.Open(ctx, d.Database, d.Consumer)
 	if err != nil {
 		return err
@@ -42,9 +42,9 @@ type deliveryStatusCommand struct {
 	JSON bool `name:"json" help:"Write JSON, an object for each queue."`
 }
 
-// Run prints the queues and what is wrong with them.
+// Run prints the queues and their problems.
 func (c *deliveryStatusCommand) Run(ctx context.Context, out *output) error {
-	return c.use(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.Show(ctx, o) })
+	return c.withQueues(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.Show(ctx, o) })
 }
 
 type deliveryDeadCommand struct {
@@ -53,17 +53,17 @@ type deliveryDeadCommand struct {
 	JSON bool    `name:"json" help:"Write JSON, an object for each message."`
 }
 
-// Run lists the dead messages, or shows the given ones whole.
+// Run lists the dead letters, or shows the messages in c.IDs with their history and payload.
 func (c *deliveryDeadCommand) Run(ctx context.Context, out *output) error {
-	return c.use(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.Dead(ctx, o, c.IDs) })
+	return c.withQueues(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.Dead(ctx, o, c.IDs) })
 }
 
-// why is an operator's reason to touch messages.
-type why string
+// operatorReason is the value of --reason: why an operator changes the state of messages.
+type operatorReason string
 
 // Validate is called by kong.
-func (w why) Validate() error {
-	if strings.TrimSpace(string(w)) == "" {
+func (r operatorReason) Validate() error {
+	if strings.TrimSpace(string(r)) == "" {
 		return errors.New("is empty, and you will want to know later")
 	}
 	return nil
@@ -71,17 +71,17 @@ func (w why) Validate() error {
 
 type deliveryRequeueCommand struct {
 	deliveryDatabase
-	IDs    []int64 `arg:"" optional:"" name:"id" help:"Ids of dead letters."`
-	All    bool    `help:"Requeue all dead letters."`
-	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
+	IDs    []int64        `arg:"" optional:"" name:"id" help:"Ids of dead letters."`
+	All    bool           `help:"Requeue all dead letters."`
+	Reason operatorReason `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 
-// Run makes dead messages due.
+// Run schedules dead letters for another attempt.
 func (c *deliveryRequeueCommand) Run(ctx context.Context, out *output) error {
 	if c.All == (len(c.IDs) > 0) {
 		return errors.New("want ids of dead letters, or --all")
 	}
-	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error {
+	return c.withQueues(ctx, out, false, func(q *queues.Queues, o *queues.Output) error {
 		if c.All {
 			return q.RequeueAll(ctx, o, string(c.Reason))
 		}
@@ -91,35 +91,35 @@ func (c *deliveryRequeueCommand) Run(ctx context.Context, out *output) error {
 
 type deliveryReplayCommand struct {
 	deliveryDatabase
-	IDs    []int64 `arg:"" name:"id" help:"Ids of completed messages. Their effects are repeated."`
-	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
+	IDs    []int64        `arg:"" name:"id" help:"Ids of completed messages. Their effects are repeated."`
+	Reason operatorReason `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 
-// Run makes completed messages due.
+// Run schedules completed messages to be handled or published again.
 func (c *deliveryReplayCommand) Run(ctx context.Context, out *output) error {
-	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Replay(ctx, o, c.IDs, string(c.Reason)) })
+	return c.withQueues(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Replay(ctx, o, c.IDs, string(c.Reason)) })
 }
 
 type deliveryRetryCommand struct {
 	deliveryDatabase
-	IDs    []int64 `arg:"" name:"id" help:"Ids of messages that have failed or were postponed."`
-	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
+	IDs    []int64        `arg:"" name:"id" help:"Ids of messages that have failed or were postponed."`
+	Reason operatorReason `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 
 // Run ends the backoff of messages.
 func (c *deliveryRetryCommand) Run(ctx context.Context, out *output) error {
-	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Retry(ctx, o, c.IDs, string(c.Reason)) })
+	return c.withQueues(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Retry(ctx, o, c.IDs, string(c.Reason)) })
 }
 
 type deliveryDiscardCommand struct {
 	deliveryDatabase
-	IDs    []int64 `arg:"" name:"id" help:"Ids of dead letters."`
-	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
+	IDs    []int64        `arg:"" name:"id" help:"Ids of dead letters."`
+	Reason operatorReason `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 
-// Run completes dead messages without effect.
+// Run marks dead letters as completed, without handling or publishing them.
 func (c *deliveryDiscardCommand) Run(ctx context.Context, out *output) error {
-	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Discard(ctx, o, c.IDs, string(c.Reason)) })
+	return c.withQueues(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Discard(ctx, o, c.IDs, string(c.Reason)) })
 }
 
 type deliveryCompletedCommand struct {
@@ -129,5 +129,5 @@ type deliveryCompletedCommand struct {
 
 // Run counts the completed messages.
 func (c *deliveryCompletedCommand) Run(ctx context.Context, out *output) error {
-	return c.use(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.CountCompleted(ctx, o) })
+	return c.withQueues(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.CountCompleted(ctx, o) })
 }

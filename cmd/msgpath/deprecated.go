@@ -177,7 +177,7 @@ type reportToStdout struct{}
 
 // Run prints the HTML page.
 func (reportToStdout) Run(c *commands, out *output) error {
-	page, err := c.Report.page()
+	page, err := c.Report.buildPage()
 	if dir := c.Report.Pictures; err == nil && dir != "" {
 		err = errors.Join(os.MkdirAll(dir, 0o755), report.WritePictures(dir, page))
 	}
@@ -204,7 +204,7 @@ func (l *lockCheck) Run(c *commands, out *output) error {
 	}
 	var measured strings.Builder
 	if err := verdict.WriteLock(&measured, withoutLaterSeries(evidence.Check(run), string(locked))); err != nil {
-		return out.refuse(err)
+		return out.reportInvalidRun(err)
 	}
 	text := "Counts are those of " + l.Check + "."
 	if lines := verdict.CompareLock(string(locked), measured.String()); len(lines) > 0 {
@@ -235,7 +235,7 @@ func (suiteAlias) needsCounters() bool { return true }
 // measure runs a suite and saves its bench.json as file. The suite's own files go to a directory
 // next to it, where they cannot replace the results of "msgpath bench all".
 func (suiteAlias) measure(ctx context.Context, parsed *kong.Context, out *output, file string, args ...string) error {
-	if err := claimFile(file); err != nil {
+	if err := prepareOutputFile(file); err != nil {
 		return fmt.Errorf("--out: %w", err)
 	}
 	args = slices.Concat([]string{"bench"}, args, []string{"--out=" + file + ".d"})

@@ -15,20 +15,20 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// readRuns reads files about one state of the code.
+// readRuns reads result files, all from one version of the code, into one record. It marks invalid runs as unusable.
 func readRuns(names []string) (verdict.Record, error) {
 	run, err := verdict.ReadFiles(inputFiles(names)...)
 	return evidence.Check(run), err
 }
 
-// deliveryResults are results of bench inbox and bench sustained, with the file of each run.
+// deliveryResults are results of bench inbox and bench sustained, with the name of the file that each run came from.
 type deliveryResults struct {
 	inbox.Results
 	baselineFiles, sustainedFiles []string
 }
 
-// readResults is readRuns, but returns results of bench inbox and bench sustained in full
-// instead of as a record. It opens each file once, because it may be a pipe.
+// readResults is like readRuns, but if the first file is a result of bench inbox or bench sustained, it returns the
+// full deliveryResults instead of a record. It opens each file only once, because a file may be a pipe.
 func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 	files, contents := inputFiles(names), make(map[string][]byte)
 	var delivery *deliveryResults
@@ -77,9 +77,9 @@ func inputFiles(names []string) (files []string) {
 	return files
 }
 
-// claimFile makes the folder of a file and sees that the file can be written, before
-// anything is measured.
-func claimFile(name string) error {
+// prepareOutputFile creates the directory of the named file, and checks that the file can be written. Commands call it
+// before they measure anything.
+func prepareOutputFile(name string) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}

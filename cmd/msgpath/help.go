@@ -17,9 +17,9 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	return kong.DefaultHelpPrinter(options, ctx)
 }
 
-// passesOnHelp reports whether a command that passes its arguments to another program, as "trace go"
-// does, has none but a request for help. The parser does not look for flags among those arguments.
-func passesOnHelp(command *kong.Node) bool {
+// isPassthroughHelp reports whether command passes its arguments to another program, as "trace go" does, and its only
+// argument is --help or -h. Kong does not look for flags among such arguments.
+func isPassthroughHelp(command *kong.Node) bool {
 	if !command.Passthrough {
 		return false
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/bench"
 )
 
-// profileFlags name the files for profiles of all runs. Only the CPU profile excludes set-up.
+// profileFlags name the output files for profiles, each of which covers all runs. Only the CPU profile excludes set-up.
 type profileFlags struct {
 	CPU   string `name:"cpuprofile" placeholder:"FILE" help:"Write a CPU profile of the measured path, without set-up; samples have the labels site and node. With any profile, all runs share one process."`
 	Mem   string `name:"memprofile" placeholder:"FILE" help:"Write an allocation profile."`
@@ -21,14 +21,15 @@ type profileFlags struct {
 	Trace string `name:"trace" placeholder:"FILE" help:"Write an execution trace."`
 }
 
-// A profile begins when its file is made. end writes what was taken.
+// A profile is one kind of profile, with its flag and its output file. begin starts profiling once the file has been
+// created, and end finishes the profile.
 type profile struct {
 	flag, file string
 	begin      func(*os.File, *bench.Options) (end func() error, err error)
 }
 
-// wanted returns the profiles that were asked for.
-func (f profileFlags) wanted() (all []profile) {
+// requestedProfiles returns the profiles whose flags were given.
+func (f profileFlags) requestedProfiles() (all []profile) {
 	for _, p := range []profile{
 		{"memprofile", f.Mem, func(file *os.File, _ *bench.Options) (func() error, error) {
 			return func() error {
@@ -65,34 +66,35 @@ func (f profileFlags) wanted() (all []profile) {
 	return all
 }
 
-// validate reports names that two profiles have, or that the results in folder have.
+// validate returns an error if a profile's file is "-", is also the file of another profile, or is one of the result
+// files in folder.
 func (f profileFlags) validate(folder string) error {
-	owners := make(map[string]string) // of a file, by its path
+	ownerByPath := make(map[string]string) // what each file is used for, by absolute path
 	for _, result := range resultFiles {
 		path, err := filepath.Abs(filepath.Join(folder, result.name))
 		if err != nil {
 			return err
 		}
-		owners[path] = "the results"
+		ownerByPath[path] = "the results"
 	}
 	var errs []error
-	for _, p := range f.wanted() {
+	for _, p := range f.requestedProfiles() {
 		path, err := filepath.Abs(p.file)
 		switch {
 		case err != nil:
 			errs = append(errs, err)
 		case p.file == "-":
 			errs = append(errs, fmt.Errorf("--%s -: want a file: stdout is for results", p.flag))
-		case owners[path] != "":
-			errs = append(errs, fmt.Errorf("--%s %s: that file is for %s", p.flag, p.file, owners[path]))
+		case ownerByPath[path] != "":
+			errs = append(errs, fmt.Errorf("--%s %s: that file is for %s", p.flag, p.file, ownerByPath[path]))
 		}
-		owners[path] = "--" + p.flag
+		ownerByPath[path] = "--" + p.flag
 	}
 	return errors.Join(errs...)
 }
 
-// start begins all profiles. stop ends them and writes their files.
-func (f profileFlags) start(o *bench.Options) (stop func() error, err error) {
+// startProfiles starts the requested profiles. stop ends them and writes their files.
+func (f profileFlags) startProfiles(o *bench.Options) (stop func() error, err error) {
 	var ends []func() error
 	stop = func() error {
 		var errs []error
@@ -104,7 +106,7 @@ func (f profileFlags) start(o *bench.Options) (stop func() error, err error) {
 		}
 		return nil
 	}
-	for _, p := range f.wanted() {
+	for _, p := range f.requestedProfiles() {
 		file, err := os.Create(p.file)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("--%s: %w", p.flag, err), stop())

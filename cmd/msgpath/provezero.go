@@ -33,7 +33,7 @@ func (p *proveZeroCommand) Run(ctx context.Context, out *output) error {
 		Summary: p.Summary, CodeOnly: p.Code, Packages: p.Packages,
 	}, out.stdout)
 	if err == nil || errors.Is(err, provezero.ErrUsage) || errors.Is(err, context.Canceled) {
-		return err // which every command ends with alike
+		return err // run chooses the exit code, as for every other command
 	}
 	fmt.Fprintln(out.stderr, "msgpath:", err)
 	out.code = provezero.ExitCode(err)

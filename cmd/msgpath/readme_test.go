@@ -155,7 +155,7 @@ func TestReadmeInboxReportsAreCurrent(t *testing.T) {
 		"inbox":     {"inbox-sqlite.json", "inbox-sqlite-retained.json", "inbox-postgres.json", "inbox-postgres-retained.json"},
 		"sustained": {"sustained-sqlite-1.json", "sustained-sqlite-2.json", "sustained-postgres-1.json", "sustained-postgres-2.json"},
 	} {
-		page, err := (&reportCommand{Runs: files}).page()
+		page, err := (&reportCommand{Runs: files}).buildPage()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,7 +33,7 @@ type traceCommand struct {
 	Report traceReport `cmd:"" help:"Show what traced programs did to their messages, and which work is redundant."`
 }
 
-// settings returns those of the file, with the flags applied.
+// settings reads the settings file, if there is one, and applies the flags to its values.
 func (t *traceCommand) settings() (s trace.Settings, err error) {
 	if name := cmp.Or(t.Settings, trace.FindSettings(".")); name != "" {
 		if s, err = trace.ReadSettings(name); err != nil {
@@ -47,10 +47,10 @@ func (t *traceCommand) settings() (s trace.Settings, err error) {
 	return s, nil
 }
 
-// eventsFlag prints the list of events in place of running a command.
+// eventsFlag is the --events flag, which prints the list of counted events instead of running a command.
 type eventsFlag bool
 
-// BeforeReset prints the list and ends.
+// BeforeReset is a kong hook. It prints the list of events and exits.
 func (eventsFlag) BeforeReset(app *kong.Kong, _ kong.Vars) error {
 	fmt.Fprint(app.Stdout, instrument.Events)
 	app.Exit(0)
@@ -61,13 +61,13 @@ type traceGo struct {
 	Args []string `arg:"" name:"command" help:"The go command with its flags."`
 }
 
-// Run runs the go command. If that runs programs, their reports follow.
+// Run runs the go command with tracing. If the command runs programs, as go test does, Run then prints their reports.
 func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
-	shown := out.stdout
+	reportOut := out.stdout
 	if trace.PrintsJSON(g.Args, os.Getenv("GOFLAGS")) {
-		shown = out.stderr
+		reportOut = out.stderr
 	}
-	return all.Trace.run(out, shown, trace.RunsPrograms(g.Args), func(o trace.Options) (int, error) {
+	return all.Trace.run(out, reportOut, trace.RunsPrograms(g.Args), func(o trace.Options) (int, error) {
 		if dir, builds := trace.BuildDir(g.Args); builds {
 			if err := trace.Verify(ctx, o, dir); err != nil {
 				return 0, err
@@ -91,8 +91,9 @@ func (m *traceMake) Run(ctx context.Context, all *commands, out *output) error {
 	})
 }
 
-// run runs a traced command. If that runs programs, it writes their reports to shown.
-func (t *traceCommand) run(out *output, shown io.Writer, runsPrograms bool, command func(trace.Options) (int, error)) error {
+// run calls command with the trace options. If runsPrograms is set, it then writes the reports of the new traces to
+// reportOut.
+func (t *traceCommand) run(out *output, reportOut io.Writer, runsPrograms bool, command func(trace.Options) (int, error)) error {
 	settings, err := t.settings()
 	if err != nil {
 		return err
@@ -119,17 +120,18 @@ func (t *traceCommand) run(out *output, shown io.Writer, runsPrograms bool, comm
 	}
 	files := slices.DeleteFunc(trace.Traces(options.Folder), func(file string) bool { return slices.Contains(earlier, file) })
 	if len(files) == 0 && out.code == 0 {
-		fmt.Fprintf(out.stderr, "msgpath: there is no report: %s\n", noTrace)
+		fmt.Fprintf(out.stderr, "msgpath: there is no report: %s\n", traceLocationHint)
 	}
-	return showTraces(out, shown, files, settings)
+	return showTraces(out, reportOut, files, settings)
 }
 
-// showTraces prints the report of each trace. Beside traces with declared messages it omits the
-// test binaries without any. Those that only copy, allocate and print are of packages without
-// benchmarks, and are removed.
-func showTraces(out *output, shown io.Writer, files []string, settings trace.Settings) error {
+// showTraces prints the report of each trace file. A trace declares messages if it says what a message is: a benchmark
+// iteration, or a call of the --per function. If any trace does, test binaries that declare none are not reported.
+// If an unreported binary only copied, allocated and made system calls, it belongs to a package without benchmarks,
+// and its trace file is removed.
+func showTraces(out *output, reportOut io.Writer, files []string, settings trace.Settings) error {
 	traces, err := readTraces(files, settings)
-	declares := func(t tracedFile) bool {
+	declaresMessages := func(t tracedFile) bool {
 		return t.record.Runs[0].Unit == verdict.UnitIteration || t.record.Runs[0].Messages > 0
 	}
 	isWork := func(c verdict.Chain) bool {
@@ -138,10 +140,10 @@ func showTraces(out *output, shown io.Writer, files []string, settings trace.Set
 	}
 	for i, t := range traces {
 		isTest := strings.HasSuffix(t.record.Settings["program"], ".test")
-		if declares(t) || !isTest || !slices.ContainsFunc(traces, declares) {
+		if declaresMessages(t) || !isTest || !slices.ContainsFunc(traces, declaresMessages) {
 			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode()) // the program's own exit code comes first
-			fmt.Fprintln(shown)
-			err = errors.Join(err, verdict.WriteLedger(shown, []string{t.name}, []verdict.Record{t.record}, false))
+			fmt.Fprintln(reportOut)
+			err = errors.Join(err, verdict.WriteLedger(reportOut, []string{t.name}, []verdict.Record{t.record}, false))
 		} else if !slices.ContainsFunc(t.record.Chains, isWork) {
 			err = errors.Join(err, os.Remove(files[i]))
 		}

@@ -16,10 +16,10 @@ import (
 	"github.com/msgpath/msgpath/verdict/report"
 )
 
-// noTrace says why a traced program may have written none.
-const noTrace = "a traced program writes NAME.PID.trace when it starts, into the directory MSGPATH_TRACE or else its working directory"
+// traceLocationHint is added to messages about a missing trace file.
+const traceLocationHint = "a traced program writes NAME.PID.trace when it starts, into the directory MSGPATH_TRACE or else its working directory"
 
-// tracedFile is a trace, read once because its program may still be writing it.
+// A tracedFile is a trace file. It is read only once, because the traced program may still be writing it.
 type tracedFile struct {
 	name   string // without directory and extension
 	data   []byte
@@ -30,7 +30,7 @@ func readTraces(files []string, settings trace.Settings) (all []tracedFile, err 
 	for _, file := range files {
 		t := tracedFile{name: strings.TrimSuffix(filepath.Base(file), ".trace")}
 		if t.data, err = textfile.Read(file); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%w: %s", err, noTrace)
+			return nil, fmt.Errorf("%w: %s", err, traceLocationHint)
 		} else if err != nil {
 			return nil, err
 		}
@@ -46,7 +46,7 @@ func readTraces(files []string, settings trace.Settings) (all []tracedFile, err 
 	return all, nil
 }
 
-// analyze returns the call stacks with their files, which a record does not have.
+// analyze parses the trace for its call stacks and their source file names, which t.record does not have.
 func (t tracedFile) analyze() (*analysis.Trace, error) {
 	if analysis.IsBinary(t.data) {
 		return analysis.Read(t.data)
@@ -68,7 +68,7 @@ type traceReport struct {
 	Pprof  string   `placeholder:"FILE" help:"Write counts and bytes by call stack too, for go tool pprof."`
 }
 
-// Run prints the report of some traces, or writes them in another form.
+// Run prints the report of the traces, or writes them in the formats that the flags select.
 func (t *traceReport) Run(all *commands, out *output) error {
 	if all.Trace.Per != "" || len(all.Trace.Event) > 0 || all.Trace.MinBytes != 0 {
 		defer fmt.Fprintln(out.stderr, "msgpath: --per, --event and --min-bytes do not change a report: give them to msgpath trace before go build")
@@ -81,7 +81,7 @@ func (t *traceReport) Run(all *commands, out *output) error {
 	if err != nil {
 		return err
 	}
-	var page report.Page // its Run has the runs of all traces
+	var page report.Page // page.Run collects the runs of all traces
 	var names []string
 	var records []verdict.Record
 	for _, t := range traces {
@@ -121,7 +121,7 @@ func writeIfNamed(name string, write func(io.Writer) error) error {
 func writeTracePage(w io.Writer, page report.Page, traces []tracedFile) error {
 	for _, t := range traces {
 		shown := report.Trace{Name: t.name, Record: t.record}
-		if stacks, err := t.analyze(); err == nil { // JSON has no file names
+		if stacks, err := t.analyze(); err == nil { // fails for a trace in JSON, which has no file names
 			shown.Source = trace.SourceLines(stacks)
 		}
 		page.Traces = append(page.Traces, shown)

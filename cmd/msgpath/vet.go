@@ -19,15 +19,14 @@ type vetCommand struct {
 	Exceptions bool     `help:"List the declared exceptions with their reasons instead of checking."`
 }
 
-// notice is how long vet may take before it says what it does.
-const notice = 5 * time.Second
+// loadingNoticeDelay is how long vet runs before it prints that it is loading the module.
+const loadingNoticeDelay = 5 * time.Second
 
-// Run looks for events that nothing counts, in the module of the working
-// directory.
+// Run looks for decodes, encodes, hashes and copies that no counter covers, in the module of the working directory.
 func (v *vetCommand) Run(ctx context.Context, out *output) error {
-	quiet := say(out.stderr, "msgpath: loading the module and what it depends on", notice)
+	cancelNotice := printAfter(out.stderr, "msgpath: loading the module and what it depends on", loadingNoticeDelay)
 	report, err := uncounted.Examine(ctx, uncounted.Options{Patterns: v.Packages, Tags: v.Tags})
-	quiet()
+	cancelNotice()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -44,27 +43,28 @@ func (v *vetCommand) Run(ctx context.Context, out *output) error {
 	if err := write(out.stdout); err != nil {
 		return err
 	}
-	out.code = v.judge(report, out.stderr)
+	out.code = v.summarize(report, out.stderr)
 	return nil
 }
 
-// say writes a line to w unless quiet is called before the time is over. When
-// quiet, which is called once, returns, nothing writes any more.
-func say(w io.Writer, line string, after time.Duration) (quiet func()) {
-	said := make(chan struct{})
-	timer := time.AfterFunc(after, func() {
-		defer close(said)
+// printAfter writes line to w after delay, unless cancel is called first. cancel waits for a write in progress, so
+// nothing is written after it returns. Call cancel only once.
+func printAfter(w io.Writer, line string, delay time.Duration) (cancel func()) {
+	printed := make(chan struct{})
+	timer := time.AfterFunc(delay, func() {
+		defer close(printed)
 		fmt.Fprintln(w, line)
 	})
 	return func() {
 		if !timer.Stop() {
-			<-said
+			<-printed
 		}
 	}
 }
 
-// judge returns the exit code. It writes what the findings do not say to w.
-func (v *vetCommand) judge(report uncounted.Report, w io.Writer) int {
+// summarize writes to w a summary of report and of what vet looked for, or why nothing was examined. With --exceptions
+// it leaves out the summary. It returns the exit code.
+func (v *vetCommand) summarize(report uncounted.Report, w io.Writer) int {
 	switch {
 	case report.Packages == 0:
 		fmt.Fprintf(w, "msgpath: no package matches %s\n", strings.Join(v.Packages, " "))
@@ -72,7 +72,7 @@ func (v *vetCommand) judge(report uncounted.Report, w io.Writer) int {
 	case v.Exceptions && report.Counts > 0:
 		return verdict.ExitOK
 	case report.Counts == 0:
-		fmt.Fprint(w, nothingCounts, report.Scope())
+		fmt.Fprint(w, noCountersHelp, report.Scope())
 		return verdict.ExitUnexamined
 	}
 	fmt.Fprintf(w, "msgpath: %s\n%s", report.Summary(), report.Scope())
@@ -82,8 +82,8 @@ func (v *vetCommand) judge(report uncounted.Report, w io.Writer) int {
 	return verdict.ExitOK
 }
 
-// nothingCounts is how to begin.
-const nothingCounts = `msgpath: nothing counts here: no function of the module calls package counters.
+// noCountersHelp tells the user of a module without counters how to add the first one.
+const noCountersHelp = `msgpath: nothing counts here: no function of the module calls package counters.
 To begin, require ` + uncounted.CountersPath + ` in go.mod as docs/counters.md shows, declare a site,
 and count at one event, say a decode:
 

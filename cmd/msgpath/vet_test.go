@@ -24,7 +24,7 @@ func (w *slowWriter) Write(p []byte) (int, error) {
 func TestSay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &slowWriter{begun: make(chan struct{}), goOn: make(chan struct{})}
-		quiet := say(w, "loading", time.Minute)
+		quiet := printAfter(w, "loading", time.Minute)
 		<-w.begun
 		isQuiet := make(chan struct{})
 		go func() { quiet(); close(isQuiet) }()
@@ -46,7 +46,7 @@ func TestSay(t *testing.T) {
 func TestSayNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
-		say(&text, "loading", time.Minute)()
+		printAfter(&text, "loading", time.Minute)()
 		<-time.After(time.Hour)
 		if text.Len() > 0 {
 			t.Errorf("said %q", &text)

@@ -30,27 +30,27 @@ func (o *testOutput) String() string {
 	return text.String()
 }
 
-// shownLines is how many lines are shown from each end of a long output. The cause of a crash comes before
-// its stacks, and a failed assertion comes after its test's log.
-const shownLines = 30
+// shownLinesPerEnd is how many lines are shown from each end of a long output. Both ends matter: the cause of a crash
+// comes before its stacks, and a failed assertion comes after its test's log.
+const shownLinesPerEnd = 30
 
-// abridge returns the ends of a long output, and the name of a new file that has all of it.
+// abridge replaces the middle of a long output with the name of a new temporary file that has the whole output.
 func abridge(output string) string {
 	lines := slices.Collect(strings.Lines(output))
-	omitted := len(lines) - 2*shownLines
+	omitted := len(lines) - 2*shownLinesPerEnd
 	if omitted <= 1 {
 		return output
 	}
-	name, err := save(output)
+	name, err := saveToTempFile(output)
 	if err != nil {
 		return output
 	}
 	note := fmt.Sprintf("[%d more lines are in %s]\n", omitted, name)
-	return strings.Join(slices.Replace(lines, shownLines, shownLines+omitted, note), "")
+	return strings.Join(slices.Replace(lines, shownLinesPerEnd, shownLinesPerEnd+omitted, note), "")
 }
 
-// save writes output to a new temporary file.
-func save(output string) (name string, err error) {
+// saveToTempFile writes output to a new temporary file.
+func saveToTempFile(output string) (name string, err error) {
 	file, err := os.CreateTemp("", "msgpath-failure-*.txt")
 	if err != nil {
 		return "", err

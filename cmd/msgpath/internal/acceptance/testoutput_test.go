@@ -32,7 +32,7 @@ func TestFailureShowsItsOutput(t *testing.T) {
 func TestLongOutputIsKeptInAFile(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	head, tail := strings.Repeat("head\n", shownLines), strings.Repeat("tail\n", shownLines)
+	head, tail := strings.Repeat("head\n", shownLinesPerEnd), strings.Repeat("tail\n", shownLinesPerEnd)
 	whole := head + strings.Repeat("middle\n", 500) + tail
 	got := abridge(whole)
 	files, err := filepath.Glob(filepath.Join(dir, "*"))

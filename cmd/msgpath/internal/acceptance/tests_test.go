@@ -102,14 +102,14 @@ func TestLongWaitShowsProgress(t *testing.T) {
 		}()
 		var progress strings.Builder
 		const want = "msgpath: testing the message path: 0 passed after 15 s\nmsgpath: testing the message path: 1 passed after 30 s\n"
-		if err := await(ended, log, &progress); err != nil || progress.String() != want {
+		if err := waitWithProgress(ended, log, &progress); err != nil || progress.String() != want {
 			t.Errorf("%v, progress:\n%swant:\n%s", err, &progress, want)
 		}
 	})
 }
 
 func TestMessagePathExists(t *testing.T) {
-	for _, pattern := range messagePath {
+	for _, pattern := range messagePathPackages {
 		if _, err := os.Stat(filepath.Join(root, strings.TrimSuffix(pattern, "/..."))); err != nil {
 			t.Error(err)
 		}
