@@ -22,9 +22,9 @@ type location struct {
 
 // checkout is a working tree and the Go modules in it.
 type checkout struct {
-	root    string
-	home    string            // directory of the module around the working directory
-	modules map[string]string // module paths by directory
+	root             string
+	currentModuleDir string            // directory of the module around the working directory
+	modules          map[string]string // module paths by directory
 }
 
 func findCheckout() (checkout, error) {
@@ -32,11 +32,11 @@ func findCheckout() (checkout, error) {
 	if err != nil {
 		return checkout{}, fmt.Errorf("annotate: find the repository: %w", err)
 	}
-	c := checkout{home: enclosing(dir, "go.mod"), modules: make(map[string]string)}
-	c.root = enclosing(c.home, ".git")
+	c := checkout{currentModuleDir: findUpwards(dir, "go.mod"), modules: make(map[string]string)}
+	c.root = findUpwards(c.currentModuleDir, ".git")
 	err = filepath.WalkDir(c.root, func(name string, entry fs.DirEntry, err error) error {
 		switch {
-		case err != nil: // an unreadable directory costs a location at most
+		case err != nil: // skip an unreadable directory; at worst an annotation loses its location
 		case entry.IsDir() && name != c.root && slices.Contains([]string{".git", "vendor", "testdata", "node_modules"}, entry.Name()):
 			return filepath.SkipDir
 		case entry.Name() == "go.mod":
@@ -49,8 +49,8 @@ func findCheckout() (checkout, error) {
 	return c, err
 }
 
-// enclosing returns the nearest directory from start upwards that contains marker, or start.
-func enclosing(start, marker string) string {
+// findUpwards returns the nearest directory from start upwards that contains marker, or start if there is none.
+func findUpwards(start, marker string) string {
 	for dir := start; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, marker)); err == nil {
 			return dir
@@ -59,22 +59,22 @@ func enclosing(start, marker string) string {
 	return start
 }
 
-// locate returns those of a record's source lines that are in the repository.
+// locate parses lines of the form "file:number", and returns those whose file is in the repository.
 func (c checkout) locate(lines []string) (found []location) {
 	for _, text := range lines {
 		name, number, _ := strings.Cut(text, ":")
 		line, err := strconv.Atoi(number)
-		if file := c.find(name); err == nil && line > 0 && file != "" {
+		if file := c.findFile(name); err == nil && line > 0 && file != "" {
 			found = append(found, location{file, line})
 		}
 	}
 	return found
 }
 
-// find resolves a file that is named relative to the main module, or by its import path. It
-// returns "" unless the file is in the home module or in exactly one other.
-func (c checkout) find(name string) string {
-	if file := c.relative(filepath.Join(c.home, name)); file != "" {
+// findFile returns the repository-relative name of a file that is named relative to the main module, or by its import
+// path. It returns "" unless the file is in the current module or in exactly one other.
+func (c checkout) findFile(name string) string {
+	if file := c.relative(filepath.Join(c.currentModuleDir, name)); file != "" {
 		return file
 	}
 	var found []string

@@ -2,6 +2,6 @@
 // which show as annotations on a pull request, and adds them to the summary of the job. [Output] also
 // writes a comparison in the other formats.
 //
-// A regression is placed at its source lines if the checkout around the working directory has
-// those files. Otherwise a limit is placed at its line of the budget, and the rest has no file.
+// A regression is annotated at its source lines if the checkout around the working directory has
+// those files. Otherwise a failed limit is annotated at its line in the budget, and other annotations have no file.
 package annotate

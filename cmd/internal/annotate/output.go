@@ -13,8 +13,8 @@ import (
 
 // An Output writes the comparisons of one command.
 type Output struct {
-	Title    string      // of annotations, as "msgpath check"
-	Accepted accept.List // of the project's settings
+	Title    string      // title of the annotations, such as "msgpath check"
+	Accepted accept.List // how the project's settings file writes its list of accepted findings
 }
 
 // Write writes a comparison in a format, which is a value of --format.
@@ -41,14 +41,15 @@ func (o Output) Write(w io.Writer, format string, r diff.Result) error {
 			ids = append(ids, p.ID)
 		}
 	}
-	// Package diff does not know the settings, and has written the entries for a file that accepts nothing yet.
-	general := instructions(accept.List{}, ids...)
-	fitting := instructions(o.Accepted, ids...)
-	_, err := io.WriteString(w, strings.Replace(text.String(), general, fitting, 1))
+	// Package diff does not know the settings, so its instructions for accepting a finding assume a file that
+	// accepts nothing yet. Replace them with instructions that fit the project's file.
+	forEmptyList := instructions(accept.List{}, ids...)
+	forSettings := instructions(o.Accepted, ids...)
+	_, err := io.WriteString(w, strings.Replace(text.String(), forEmptyList, forSettings, 1))
 	return err
 }
 
-// addSummary appends Markdown to the page of the job, if there is one. A failure is only a warning, because
+// addSummary appends Markdown to the GitHub job summary, if there is one. A failure is only a warning, because
 // the annotations and the exit code still give the verdict.
 func (c *commands) addSummary(title string, write func(io.Writer) error) {
 	name := os.Getenv("GITHUB_STEP_SUMMARY")

@@ -12,11 +12,11 @@ import (
 
 // A branch is a local branch, or a remote's copy of one.
 type branch struct {
-	ref, name string
-	remote    string // "" if it is local
-	tracks    string // the remote that a local branch follows, or ""
-	target    string // of a remote's HEAD: the name of its default branch
-	isCurrent bool
+	ref, name     string
+	remote        string // "" if it is local
+	trackedRemote string // the remote that a local branch tracks, or ""
+	defaultBranch string // for a remote's HEAD, the name of the branch that it points to
+	isCurrent     bool
 }
 
 func listBranches(ctx context.Context, dir string) (all []branch, err error) {
@@ -24,20 +24,20 @@ func listBranches(ctx context.Context, dir string) (all []branch, err error) {
 	listing, err := command.Text(ctx, dir, nil, "git", "for-each-ref", fields, "refs/heads", "refs/remotes")
 	for line := range strings.Lines(listing) {
 		values := strings.Split(line, "\t")
-		b := branch{ref: values[0], tracks: values[2], isCurrent: values[3][0] == '*'}
+		b := branch{ref: values[0], trackedRemote: values[2], isCurrent: values[3][0] == '*'}
 		name, isLocal := strings.CutPrefix(b.ref, "refs/heads/")
 		if !isLocal {
 			b.remote, name, _ = strings.Cut(strings.TrimPrefix(name, "refs/remotes/"), "/")
 		}
 		b.name = name
-		b.target = strings.TrimPrefix(values[1], "refs/remotes/"+b.remote+"/")
+		b.defaultBranch = strings.TrimPrefix(values[1], "refs/remotes/"+b.remote+"/")
 		all = append(all, b)
 	}
 	return all, err
 }
 
 // mainRemote returns the remote that changes are merged into: upstream, origin, or the only one.
-// Branches of one name on other remotes are unrelated, such as the main of a contributor's fork.
+// A branch of the same name on another remote, such as the main of a contributor's fork, is unrelated.
 func mainRemote(branches []branch) string {
 	var remotes []string
 	for _, b := range branches {
@@ -57,58 +57,61 @@ func mainRemote(branches []branch) string {
 // MergeBase returns the commit at which HEAD left the default branch, and that branch's name.
 // The default branch is the HEAD of the [mainRemote], or else main, master or trunk.
 //
-// The local branch and its copy on the [mainRemote] may each be out of date, so the latest commit that
-// HEAD shares with one of them counts. On the branch itself, the commits that are not pushed are the change.
+// The local branch and its copy on the [mainRemote] may each be out of date, so the result is the latest commit that
+// HEAD shares with either. If the default branch is checked out, the change consists of its unpushed commits.
 func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err error) {
 	branches, err := listBranches(ctx, w.Top)
 	if err != nil {
 		return "", "", err
 	}
 	remote := mainRemote(branches)
-	copies := make(map[string][]string) // refs by branch
-	var declared, current string
+	refsByName := make(map[string][]string)
+	var remoteDefault, current string
 	for _, b := range branches {
-		followsAnother := b.tracks != "" && b.tracks != "." && b.tracks != remote
+		tracksOtherRemote := b.trackedRemote != "" && b.trackedRemote != "." && b.trackedRemote != remote
 		switch {
 		case b.isCurrent:
 			current = b.name
 		case b.remote == remote && b.name == "HEAD":
-			declared = b.target
-		case b.remote == remote, b.remote == "" && !followsAnother:
-			copies[b.name] = append(copies[b.name], b.ref)
+			remoteDefault = b.defaultBranch
+		case b.remote == remote, b.remote == "" && !tracksOtherRemote:
+			refsByName[b.name] = append(refsByName[b.name], b.ref)
 		}
 	}
-	candidates := []string{declared, "main", "master", "trunk"}
-	// The only branch is the default one, unless it is all that CI has fetched of a pull request.
-	if len(copies) == 0 && len(w.edited)+len(w.untracked) > 0 {
+	candidates := []string{remoteDefault, "main", "master", "trunk"}
+	// If there is no other branch, take the current one for the default, but only if there are uncommitted changes.
+	// A clean checkout may be the one branch that CI has fetched for a pull request.
+	if len(refsByName) == 0 && len(w.edited)+len(w.untracked) > 0 {
 		candidates = append(candidates, current)
 	}
-	i := slices.IndexFunc(candidates, func(name string) bool { return name != "" && (name == current || copies[name] != nil) })
+	i := slices.IndexFunc(candidates, func(name string) bool {
+		return name != "" && (name == current || refsByName[name] != nil)
+	})
 	if i < 0 {
 		return "", "", fmt.Errorf("the repository has no default branch, such as %s/HEAD, main or master", remote)
 	}
 	name = candidates[i]
-	if copies[name] == nil {
-		copies[name] = []string{"HEAD"}
+	if refsByName[name] == nil {
+		refsByName[name] = []string{"HEAD"}
 	}
-	refs := copies[name]
-	if name == current && refs[0] != "HEAD" { // the local branch would be another commit
+	refs := refsByName[name]
+	if name == current && refs[0] != "HEAD" { // name the remote's copy, since the local branch is HEAD itself
 		name = remote + "/" + name
 	}
 	hash, err = command.Text(ctx, w.Top, nil, append([]string{"git", "merge-base", "HEAD"}, refs...)...)
-	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Stderr == "" {
+	if gitErr, ok := errors.AsType[*command.Error](err); ok && gitErr.Stderr == "" {
 		err = fmt.Errorf("HEAD and %s have no commit in common", name)
 	}
 	return hash, name, err
 }
 
 // Unshallow returns the command that fetches the history and the branches that the repository
-// lacks, or "" if it is no shallow clone.
+// lacks, or "" if it is not a shallow clone.
 func (w *WorkingTree) Unshallow(ctx context.Context) string {
 	if shallow, _ := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--is-shallow-repository"); shallow != "true" {
 		return ""
 	}
-	remotes, _ := command.Text(ctx, w.Top, nil, "git", "remote") // origin is the best guess without them
+	remotes, _ := command.Text(ctx, w.Top, nil, "git", "remote") // if this fails, origin is the best guess
 	remote := "origin"
 	if all := strings.Fields(remotes); len(all) > 0 && !slices.Contains(all, remote) {
 		remote = all[0]

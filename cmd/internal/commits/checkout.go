@@ -11,49 +11,49 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// undisturbed turns off the configuration with which git would leave files out, run the user's
-// hooks, or write into the repository although it has another index. An LFS file that cannot be
+// isolatingConfig turns off the settings with which git would leave files out, run the user's
+// hooks, or write into the repository although it was given a temporary index. An LFS file that cannot be
 // downloaded stays a pointer, as in a clone without LFS.
-var undisturbed = []string{
+var isolatingConfig = []string{
 	"-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false", "-c", "core.fsmonitor=false",
 	"-c", "submodule.recurse=false", "-c", "core.hooksPath=" + os.DevNull, "-c", "lfs.skipDownloadErrors=true",
 }
 
-// pathsAtOnce keeps a command line within the limits of all systems.
-const pathsAtOnce = 100
+// maxPathsPerCommand keeps a command line within the length limits of all systems.
+const maxPathsPerCommand = 100
 
 // Checkout writes the files of a commit, and of its submodules, into the absolute directory tree.
 // top is the root of the repository's working tree. A submodule that was never cloned stays empty.
 func Checkout(ctx context.Context, top, commit, tree string) error {
-	repository, err := command.Text(ctx, top, nil, "git", "rev-parse", "--absolute-git-dir")
+	gitDir, err := command.Text(ctx, top, nil, "git", "rev-parse", "--absolute-git-dir")
 	if err != nil {
 		return err
 	}
-	return checkout(ctx, repository, top, commit, tree, everyPath)
+	return checkout(ctx, gitDir, top, commit, tree, everyPath)
 }
 
 func everyPath(string) bool { return true }
 
-// withOwnIndex returns a git command that has tree as its working tree and a temporary index, and a function
-// that removes that index.
-func withOwnIndex(ctx context.Context, repository, tree string) (git func(args ...string) ([]byte, error), remove func(), err error) {
+// withOwnIndex returns a function that runs git with tree as its working tree and with a temporary index, and a
+// function that removes that index.
+func withOwnIndex(ctx context.Context, gitDir, tree string) (git func(args ...string) ([]byte, error), remove func(), err error) {
 	scratch, err := os.MkdirTemp("", "msgpath-index-")
 	if err != nil {
 		return nil, nil, err
 	}
-	env := []string{"GIT_DIR=" + repository, "GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(scratch, "index")}
+	env := []string{"GIT_DIR=" + gitDir, "GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(scratch, "index")}
 	git = func(args ...string) ([]byte, error) {
-		return command.Output(ctx, tree, env, slices.Concat([]string{"git"}, undisturbed, args)...)
+		return command.Output(ctx, tree, env, slices.Concat([]string{"git"}, isolatingConfig, args)...)
 	}
 	return git, func() { _ = os.RemoveAll(scratch) }, nil
 }
 
-// checkout is [Checkout] for the paths that are wanted.
-func checkout(ctx context.Context, repository, top, commit, tree string, wanted func(path string) bool) error {
+// checkout is like [Checkout], but writes only the paths for which wanted returns true.
+func checkout(ctx context.Context, gitDir, top, commit, tree string, wanted func(path string) bool) error {
 	if err := os.MkdirAll(tree, 0o755); err != nil {
 		return err
 	}
-	git, remove, err := withOwnIndex(ctx, repository, tree)
+	git, remove, err := withOwnIndex(ctx, gitDir, tree)
 	if err != nil {
 		return err
 	}
@@ -77,13 +77,13 @@ func checkout(ctx context.Context, repository, top, commit, tree string, wanted 
 			pinned[path] = commit
 		}
 	}
-	for some := range slices.Chunk(paths, pathsAtOnce) {
-		if _, err := git(append([]string{"checkout-index", "--force", "--"}, some...)...); err != nil {
+	for chunk := range slices.Chunk(paths, maxPathsPerCommand) {
+		if _, err := git(append([]string{"checkout-index", "--force", "--"}, chunk...)...); err != nil {
 			return err
 		}
 	}
 	for path, commit := range pinned {
-		if err := checkoutSubmodule(ctx, repository, top, path, commit, tree); err != nil {
+		if err := checkoutSubmodule(ctx, gitDir, top, path, commit, tree); err != nil {
 			return submoduleError(err, top, path, commit)
 		}
 	}
@@ -94,12 +94,13 @@ func submoduleError(err error, top, path, commit string) error {
 	return fmt.Errorf("submodule %s: %w\nIf it lacks that commit, run: git -C %s fetch origin %s", path, err, filepath.Join(top, path), commit)
 }
 
-func checkoutSubmodule(ctx context.Context, repository, top, path, commit, tree string) error {
+func checkoutSubmodule(ctx context.Context, gitDir, top, path, commit, tree string) error {
 	dir := filepath.Join(top, path)
-	// The repository of a submodule that the change has removed is still among the modules.
-	for _, candidate := range []string{filepath.Join(dir, ".git"), filepath.Join(repository, "modules", path)} {
-		if inner, err := command.Text(ctx, tree, nil, "git", "rev-parse", "--resolve-git-dir", candidate); err == nil {
-			return checkout(ctx, inner, dir, commit, filepath.Join(tree, path), everyPath)
+	// If the change has removed the submodule, its repository is still under .git/modules.
+	for _, candidate := range []string{filepath.Join(dir, ".git"), filepath.Join(gitDir, "modules", path)} {
+		if submoduleGitDir, err := command.Text(ctx, tree, nil,
+			"git", "rev-parse", "--resolve-git-dir", candidate); err == nil {
+			return checkout(ctx, submoduleGitDir, dir, commit, filepath.Join(tree, path), everyPath)
 		}
 	}
 	return nil

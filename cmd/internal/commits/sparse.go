@@ -10,32 +10,33 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// omitted reports for the files of the working tree and of a commit whether a sparse checkout leaves them out.
-func (w *WorkingTree) omitted(ctx context.Context, commit string) (map[string]bool, error) {
-	former, err := w.sparseIndexOf(ctx, commit)
+// omittedBySparseCheckout reports, for each file of the working tree or of commit, whether a sparse checkout omits it.
+func (w *WorkingTree) omittedBySparseCheckout(ctx context.Context, commit string) (map[string]bool, error) {
+	commitEntries, err := w.sparseIndexOf(ctx, commit)
 	if err != nil {
 		return nil, err
 	}
-	present, err := w.list(ctx, "ls-files", "-z", "-t")
+	indexEntries, err := w.gitList(ctx, "ls-files", "-z", "-t")
 	if err != nil {
 		return nil, err
 	}
 	omitted := make(map[string]bool)
-	for _, entry := range slices.Concat(former, present) { // the real index overrides the patterns
+	// The entries of the real index come last, so they override what the sparse patterns say about the commit's files.
+	for _, entry := range slices.Concat(commitEntries, indexEntries) {
 		tag, name, _ := strings.Cut(entry, " ")
 		omitted[name] = tag == "S" && !exists(filepath.Join(w.Top, name))
 	}
 	return omitted, nil
 }
 
-// sparseIndexOf returns what git ls-files -t would list if a sparse checkout were at a commit, or nil if the
-// checkout is not sparse. The real index says nothing about a file that has been deleted since.
+// sparseIndexOf returns what git ls-files -t would list if the sparse checkout were at commit, or nil if the
+// checkout is not sparse. The real index is not enough: it has no entry for a file that was deleted after commit.
 func (w *WorkingTree) sparseIndexOf(ctx context.Context, commit string) ([]string, error) {
 	isSparse, err := command.Text(ctx, w.Top, nil, "git", "config", "--type=bool", "--default=false", "core.sparseCheckout")
 	if err != nil || isSparse != "true" {
 		return nil, err
 	}
-	repository, err := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--absolute-git-dir")
+	gitDir, err := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--absolute-git-dir")
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func (w *WorkingTree) sparseIndexOf(ctx context.Context, commit string) ([]strin
 		return nil, err
 	}
 	defer os.RemoveAll(tree)
-	git, remove, err := withOwnIndex(ctx, repository, tree)
+	git, remove, err := withOwnIndex(ctx, gitDir, tree)
 	if err != nil {
 		return nil, err
 	}

@@ -14,25 +14,26 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// Undo returns an overlay that turns the working tree into a commit: for the absolute name of each file
-// that may differ, a file below the empty directory scratch with the commit's text, or "" if the commit lacks it.
+// Undo returns an overlay that makes the working tree look like commit. Its keys are the absolute names of the files
+// that may differ. A value names a file with the commit's content, or is "" if the commit lacks the file. Undo writes
+// those files below scratch, which must be an empty directory.
 //
 // Only those files come from git. So ignored files stay, a sparse checkout stays sparse, and no unchanged
 // file is downloaded from a partial clone's remote or an LFS server.
 func (w *WorkingTree) Undo(ctx context.Context, commit, scratch string) (map[string]string, error) {
-	paths, err := w.pathsSince(ctx, commit)
+	paths, err := w.pathsChangedSince(ctx, commit)
 	if err != nil {
 		return nil, err
 	}
 	overlay := make(map[string]string)
 	wanted := make(map[string]bool)
 	for i, name := range paths {
-		inner, err := w.undoSubmodule(ctx, commit, name, filepath.Join(scratch, fmt.Sprint("submodule", i)))
+		submoduleOverlay, err := w.undoSubmodule(ctx, commit, name, filepath.Join(scratch, fmt.Sprint("submodule", i)))
 		if err != nil {
 			return nil, err
 		}
-		maps.Copy(overlay, inner)
-		if inner == nil {
+		maps.Copy(overlay, submoduleOverlay)
+		if submoduleOverlay == nil {
 			wanted[name] = true
 			for file := range filesBelow(filepath.Join(w.Top, name)) {
 				overlay[file] = ""
@@ -42,25 +43,26 @@ func (w *WorkingTree) Undo(ctx context.Context, commit, scratch string) (map[str
 	if len(wanted) == 0 {
 		return overlay, nil
 	}
-	repository, err := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--absolute-git-dir")
+	gitDir, err := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--absolute-git-dir")
 	if err != nil {
 		return nil, err
 	}
 	tree := filepath.Join(scratch, "files")
-	if err := checkout(ctx, repository, w.Top, commit, tree, func(name string) bool { return wanted[name] }); err != nil {
+	if err := checkout(ctx, gitDir, w.Top, commit, tree, func(name string) bool { return wanted[name] }); err != nil {
 		return nil, err
 	}
 	w.addFiles(overlay, tree)
 	return overlay, nil
 }
 
-// pathsSince returns the files and submodules that may differ from a commit.
-func (w *WorkingTree) pathsSince(ctx context.Context, commit string) ([]string, error) {
-	committed, err := w.list(ctx, "diff-tree", "-z", "-r", "--name-only", "--no-renames", "--ignore-submodules=none", commit, "HEAD")
+// pathsChangedSince returns the files and submodules of the working tree that may differ from commit.
+func (w *WorkingTree) pathsChangedSince(ctx context.Context, commit string) ([]string, error) {
+	committed, err := w.gitList(ctx, "diff-tree", "-z", "-r", "--name-only", "--no-renames",
+		"--ignore-submodules=none", commit, "HEAD")
 	if err != nil {
 		return nil, err
 	}
-	omitted, err := w.omitted(ctx, commit)
+	omitted, err := w.omittedBySparseCheckout(ctx, commit)
 	if err != nil {
 		return nil, err
 	}
@@ -70,14 +72,14 @@ func (w *WorkingTree) pathsSince(ctx context.Context, commit string) ([]string, 
 	return slices.Compact(paths), nil
 }
 
-// undoSubmodule is Undo for a submodule that both the working tree and the commit have, which thus keeps
-// the files that it ignores. For any other path it returns nil.
+// undoSubmodule calls Undo inside the submodule at the path name, if both the working tree and commit have it. The
+// submodule thus keeps the files that it ignores. For any other path undoSubmodule returns nil.
 func (w *WorkingTree) undoSubmodule(ctx context.Context, commit, name, scratch string) (map[string]string, error) {
 	dir := filepath.Join(w.Top, name)
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() || !exists(filepath.Join(dir, ".git")) {
 		return nil, nil
 	}
-	entries, err := w.list(ctx, "ls-tree", "-z", commit, "--", name)
+	entries, err := w.gitList(ctx, "ls-tree", "-z", commit, "--", name)
 	if err != nil || len(entries) == 0 {
 		return nil, err
 	}
@@ -97,9 +99,9 @@ func (w *WorkingTree) undoSubmodule(ctx context.Context, commit, name, scratch s
 	return overlay, nil
 }
 
-// addFiles adds the files of a partial checkout to an overlay.
+// addFiles adds the files below tree, a partial checkout of a commit, to overlay.
 func (w *WorkingTree) addFiles(overlay map[string]string, tree string) {
-	links := make(map[string]string) // their targets in the working tree
+	links := make(map[string]string) // targets of symbolic links, as paths in the working tree
 	for file := range filesBelow(tree) {
 		name := w.Top + strings.TrimPrefix(file, tree)
 		target, err := os.Readlink(file)
@@ -112,7 +114,7 @@ func (w *WorkingTree) addFiles(overlay map[string]string, tree string) {
 			links[name] = filepath.Join(filepath.Dir(name), target)
 		}
 	}
-	// An overlay has no links, so a link gets the files of its target.
+	// An overlay cannot contain symbolic links, so each link is replaced with the files of its target.
 	for _, name := range slices.Sorted(maps.Keys(links)) {
 		target := links[name]
 		files := make(map[string]string)
@@ -130,12 +132,12 @@ func (w *WorkingTree) addFiles(overlay map[string]string, tree string) {
 	}
 }
 
-// filesBelow yields a file, or the files and links below a directory, without those of git.
+// filesBelow yields root if it is a file, or else the files and links below it. It skips .git.
 func filesBelow(root string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		_ = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 			switch {
-			case err != nil: // it does not exist, or the go command cannot read it either
+			case err != nil: // the path does not exist, or the go command cannot read it either
 			case entry.Name() == ".git" && entry.IsDir():
 				return filepath.SkipDir
 			case entry.Name() != ".git" && !entry.IsDir() && !yield(name):

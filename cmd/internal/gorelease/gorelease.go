@@ -16,7 +16,7 @@ import (
 var LastTested = instrument.Newest
 
 // Major returns a release such as go1.27 for a value of GOVERSION, or "" if it names none.
-// Distributions add words behind the release, and a development build has one before it.
+// Distributions add words after the release, and a development build has a word before it.
 func Major(goVersion string) string {
 	words := strings.Fields(goVersion)
 	if at := slices.IndexFunc(words, version.IsValid); at >= 0 {
@@ -34,13 +34,13 @@ func IsUntested(goVersion string) bool {
 // Remedy is the advice for a failure that an untested release has caused.
 func Remedy() string { return "upgrade msgpath, or set GOTOOLCHAIN=" + LastTested + ".0" }
 
-// Explain adds the remedy to a failure to read packages, if an untested release builds them in dir.
-// The advice has a condition, because such a failure does not show whether the user's code is at fault.
-func Explain(ctx context.Context, dir string, failure error) error {
+// Explain adds [Remedy] to loadErr, a failure to read packages, if the go command in dir is an untested release.
+// The advice is worded as a condition, because such a failure does not show whether the user's code is at fault.
+func Explain(ctx context.Context, dir string, loadErr error) error {
 	release, err := command.Text(ctx, dir, nil, "go", "env", "GOVERSION")
 	if err != nil || !IsUntested(release) {
-		return failure
+		return loadErr
 	}
 	return fmt.Errorf("%w; msgpath was tested with releases up to %s, so if this code builds with %s, %s",
-		failure, LastTested, release, Remedy())
+		loadErr, LastTested, release, Remedy())
 }

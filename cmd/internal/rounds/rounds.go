@@ -12,30 +12,30 @@ import (
 )
 
 const (
-	// Limit is the time for the pilot and the rounds of one group of series.
+	// Limit is the time limit for the pilot and the planned rounds of one group of series.
 	Limit = 3 * time.Minute
 
 	// Fewest is the least number of rounds that a pilot chooses. They are run even if that exceeds [Limit].
 	Fewest = 10
 
-	slowdown    = 0.05
-	power       = 0.95 // probability of detecting slowdown
-	pilotRounds = 10
-	pilotLimit  = Limit / 3
+	targetSlowdown = 0.05
+	power          = 0.95 // probability of detecting targetSlowdown
+	pilotRounds    = 10
+	maxPilotTime   = Limit / 3
 
-	// A pilot of 10 underestimates the standard deviation by more than this factor in one case of five
+	// A pilot of 10 rounds underestimates the standard deviation by more than this factor in one case out of five
 	// (Browne 1995: plan with the 80 % upper confidence limit).
-	pilotError = 1.3
+	deviationMargin = 1.3
 
 	// untilDeadline is a number of rounds that no comparison reaches within Limit.
 	untilDeadline = 1_000_000
 )
 
-// A Plan is the rounds of a group of series.
+// A Plan says how many rounds each series of a group gets.
 type Plan struct {
-	counts   []int         // rounds, by series
-	deadline time.Time     // zero: none
-	pairTime time.Duration // mean of the pilot
+	counts   []int         // number of rounds, by series
+	deadline time.Time     // zero if there is no time limit
+	pairTime time.Duration // mean duration of a pair in the pilot
 }
 
 // Fixed returns a plan with the same number of rounds for each series, and no time limit.
@@ -46,9 +46,9 @@ func Fixed(series, count int) Plan {
 // A Pair runs both sides of a series once, and returns their times. Rounds are numbered from 1.
 type Pair func(round, series int) (before, after float64, err error)
 
-// Choose runs a pilot for a group of series, and returns their plan. compared is the number of series in
-// all groups, which share the false-positive rate. A group that is too slow for a pilot gets all rounds that
-// fit into [Limit]. An error of pair ends the pilot, and is returned.
+// Choose runs a pilot for a group of series, and returns their plan. series is the size of the group. compared is the
+// number of series in all groups, which share the false-positive rate. A group that is too slow for a pilot gets all
+// rounds that fit into [Limit]. If pair fails, Choose stops and returns that error.
 func Choose(series, compared int, pair Pair) (Plan, error) {
 	started := time.Now()
 	plan := Fixed(series, untilDeadline)
@@ -64,7 +64,7 @@ func Choose(series, compared int, pair Pair) (Plan, error) {
 		}
 		roundTime := time.Since(started) / time.Duration(round)
 		plan.pairTime = roundTime / time.Duration(max(series, 1))
-		if roundTime*pilotRounds > pilotLimit && round < pilotRounds {
+		if roundTime*pilotRounds > maxPilotTime && round < pilotRounds {
 			return plan, nil
 		}
 	}
@@ -74,23 +74,24 @@ func Choose(series, compared int, pair Pair) (Plan, error) {
 	return plan, nil
 }
 
-// sampleSize returns the rounds of a two-sided paired t-test, for the standard deviation of a pilot's log
-// ratios and a significance level.
+// sampleSize returns the number of rounds that a two-sided paired t-test at the significance level alpha needs to
+// detect targetSlowdown. deviation is the standard deviation of the pilot's log ratios.
 func sampleSize(deviation, alpha float64) int {
 	if math.IsNaN(deviation) { // a time was 0, below the clock's resolution
 		return untilDeadline
 	}
 	critical := stats.StdNormal.InvCDF(1 - alpha/2)
-	effect := math.Log1p(slowdown) / (pilotError * deviation)
+	effect := math.Log1p(targetSlowdown) / (deviationMargin * deviation)
 	normal := math.Pow((critical+stats.StdNormal.InvCDF(power))/effect, 2)
 	correction := critical * critical / 2 // from the normal to the t distribution (Guenther 1981)
 	return max(Fewest, int(math.Ceil(min(normal+correction, untilDeadline))))
 }
 
-// All yields each round, numbered from 1, with each series that has a pair in it. So a noisy period costs
-// each series one round, and a series that is too noisy to decide cannot take the time of the others.
+// All yields the round, numbered from 1, and the series of each planned pair, one round after the other. Because the
+// series are interleaved, a noisy period costs each series one round, and a series that is too noisy to decide cannot
+// use up the time of the others.
 //
-// It starts no round that may end after the deadline, allowing for twice the longest so far.
+// After [Fewest] rounds, All stops once less than twice the longest round so far is left until the deadline.
 func (p Plan) All() iter.Seq2[int, int] {
 	return func(yield func(round, series int) bool) {
 		var longest time.Duration
@@ -117,6 +118,6 @@ func (p Plan) Pairs() (pairs int) {
 	if p.pairTime == 0 {
 		return pairs
 	}
-	fitting := int(time.Until(p.deadline) / p.pairTime)
-	return min(pairs, max(fitting, Fewest*len(p.counts)))
+	pairsInTime := int(time.Until(p.deadline) / p.pairTime)
+	return min(pairs, max(pairsInTime, Fewest*len(p.counts)))
 }

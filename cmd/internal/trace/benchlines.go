@@ -16,7 +16,7 @@ import (
 )
 
 // WriteBenchmarks writes a Go benchmark line for each valid run of a trace, for benchstat. An op
-// is a message; a run that declares none is one op with its totals.
+// is a message. A run that declares no messages is written as one op with the run's totals.
 func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 	var text strings.Builder
 	for _, line := range [][2]string{{"goos", r.Environment["goos"]}, {"goarch", r.Environment["goarch"]}, {"pkg", strings.TrimSuffix(r.Settings["program"], ".test")}} {
@@ -25,7 +25,7 @@ func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 		}
 	}
 	metrics := verdict.ExactMetrics()
-	unit := strings.NewReplacer(" bytes/msg", "-B/op", "/msg", "/op", " ", "-") // as counterstest writes them
+	unit := strings.NewReplacer(" bytes/msg", "-B/op", "/msg", "/op", " ", "-") // the units that counterstest uses
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
 			continue

@@ -1,9 +1,9 @@
-// Package trace builds other people's Go programs so that they account for their message
+// Package trace builds users' Go programs with instrumentation that records their message
 // path: which functions decode, encode, hash, copy, sign and compress how many bytes, called
-// from where, and how often. Nobody's source changes.
+// from where, and how often. No source file is modified.
 //
 // This package runs the go command and reads the [Settings]. On a release of Go that is newer
-// than msgpath, [Verify] tries the instrumentation out first. Below it:
+// than msgpath, [Verify] tests the instrumentation first. These packages do the rest:
 //
 //   - instrument is the go command's -toolexec, which alters what the compiler reads.
 //   - recorder runs inside of the traced program and writes the trace.

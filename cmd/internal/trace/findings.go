@@ -22,9 +22,9 @@ func (s Settings) MarkAccepted(findings []verdict.Finding) {
 	}
 }
 
-// SourceLines returns the text of the lines that a trace's findings name, by line. A trace has those
-// of own code since format 3. Of the others it leaves out a file that is missing or has changed since
-// the program started: its lines may have moved.
+// SourceLines returns the text of the source lines that a trace's findings name, keyed by the line's location. Since
+// format 3, a trace itself has the text of the program's own code. Other lines are read from disk, unless the
+// file is missing or has changed since the program started, in which case its lines may have moved.
 func SourceLines(t *analysis.Trace) map[string]string {
 	wanted, texts, files := make(map[string]bool), make(map[string]string), make(map[string][]string)
 	for _, run := range t.Runs {
@@ -41,7 +41,7 @@ func SourceLines(t *analysis.Trace) map[string]string {
 					continue
 				}
 				if _, tried := files[f.File]; !tried {
-					files[f.File] = linesOf(f.File, t)
+					files[f.File] = readUnchangedSource(f.File, t)
 				}
 				if lines := files[f.File]; 1 <= f.Number && f.Number <= len(lines) {
 					texts[f.Line] = strings.TrimSpace(lines[f.Number-1])
@@ -52,7 +52,8 @@ func SourceLines(t *analysis.Trace) map[string]string {
 	return texts
 }
 
-func linesOf(name string, t *analysis.Trace) []string {
+// readUnchangedSource returns the lines of a Go file, or nil if it is unreadable or was modified after t started.
+func readUnchangedSource(name string, t *analysis.Trace) []string {
 	info, err := os.Stat(name)
 	if err != nil || !strings.HasSuffix(name, ".go") || !info.Mode().IsRegular() || info.ModTime().After(t.Start) {
 		return nil

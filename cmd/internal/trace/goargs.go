@@ -11,10 +11,10 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
-// goCommand is the arguments of go.
+// goCommand is the parsed arguments of the go command.
 type goCommand struct {
-	chdir []string // -C DIR, which must come first, before or after the name
-	name  string
+	chdir []string // -C DIR, which must be the first flag, before or after name
+	name  string   // the subcommand, such as build
 	rest  []string
 }
 
@@ -44,17 +44,17 @@ func (g goCommand) builds() bool {
 // truncatingFlags name a file that the go command creates even with -n.
 var truncatingFlags = []string{"coverprofile", "test.coverprofile", "debug-actiongraph", "debug-runtime-trace", "debug-trace"}
 
-// hasHarmlessDryRun reports whether the command can run with -n beside itself, given the value of GOFLAGS.
-func (g goCommand) hasHarmlessDryRun(flags string) bool {
+// hasHarmlessDryRun reports whether a dry run with -n can run at the same time as g without truncating g's output.
+func (g goCommand) hasHarmlessDryRun(goflags string) bool {
 	var args []string
-	for word := range strings.FieldsSeq(flags) {
+	for word := range strings.FieldsSeq(goflags) {
 		args = append(args, strings.TrimLeft(word, `'"`))
 	}
 	args = append(args, g.rest...)
 	return !slices.ContainsFunc(truncatingFlags, func(name string) bool { return findFlag(args, name) != "" })
 }
 
-// findFlag returns the last argument that sets a flag of go, or "".
+// findFlag returns the last argument before -args that sets the flag name, or "".
 func findFlag(args []string, name string) (found string) {
 	for _, arg := range args {
 		if arg == "--args" || arg == "-args" {
@@ -74,9 +74,9 @@ func RunsPrograms(args []string) bool {
 }
 
 // PrintsJSON reports whether the standard output of a go command is JSON, given the value of GOFLAGS.
-func PrintsJSON(args []string, flags string) bool {
+func PrintsJSON(args []string, goflags string) bool {
 	g := parseGo(args)
-	arg := findFlag(append(strings.Fields(flags), g.rest...), "json")
+	arg := findFlag(append(strings.Fields(goflags), g.rest...), "json")
 	return g.name == "test" && arg != "" && !strings.HasSuffix(arg, "=false")
 }
 
@@ -98,9 +98,9 @@ func isTooOld(goVersion string) bool {
 	return release != "" && version.Compare(release, instrument.Oldest) < 0
 }
 
-// quote makes a text one word of -toolexec or GOFLAGS. The go command knows no escapes there, and
-// quotes only around a whole word.
-func quote(text string) (string, error) {
+// quoteWord quotes text so that it is one word in -toolexec or GOFLAGS. The go command supports no escapes there, and
+// accepts quotes only around a whole word.
+func quoteWord(text string) (string, error) {
 	if !strings.ContainsAny(text, " \t\r\n") {
 		return text, nil
 	}

@@ -46,10 +46,10 @@ func TestProgress(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				display := &screen{isTerminal: tt.isTerminal}
-				p := progress{display: display, file: filepath.Join(t.TempDir(), "compiled"), dryRun: tt.dryRun}
+				p := progress{display: display, compiledListFile: filepath.Join(t.TempDir(), "compiled"), dryRun: tt.dryRun}
 				for second, text := range map[time.Duration]string{1: "b001\nb002\n", 15: "b001\nb002\nb003\n", 45: "b001\nb002\nb003\nb004\n"} {
-					defer time.AfterFunc(second*time.Second+refresh/2, func() { // between two reports
-						if err := os.WriteFile(p.file, []byte(text), 0o600); err != nil {
+					defer time.AfterFunc(second*time.Second+terminalInterval/2, func() { // between two reports
+						if err := os.WriteFile(p.compiledListFile, []byte(text), 0o600); err != nil {
 							t.Error(err)
 						}
 					}).Stop()

@@ -22,17 +22,17 @@ const SettingsFile = "msgpath-trace.yaml"
 
 // Settings say what a project traces, and which findings it accepts.
 type Settings struct {
-	Per      string       // the function whose calls are the messages
-	Events   []string     // more events, in the form of [instrument.Events]
-	MinBytes int          `yaml:"min-bytes"` // size of the smallest event; 0 is the default
+	Per      string       // a function; each call of it counts as one message
+	Events   []string     // additional events, in the form of [instrument.Events]
+	MinBytes int          `yaml:"min-bytes"` // size of the smallest event to record; 0 means the default
 	Accept   []Acceptance // findings that are intended
 
 	Allocations string // "strict", the default, or "advisory"
 	Aliasing    string // "advisory", the default, or "strict"
 	Tests       *bool  // false keeps msgpath check from running any test
-	Benchmarks  *bool  // false leaves the verdict of msgpath check to the aliasing check
+	Benchmarks  *bool  // if false, the verdict of msgpath check comes from the aliasing check alone
 
-	AcceptList accept.List `yaml:"-"` // how the file writes Accept
+	AcceptList accept.List `yaml:"-"` // the YAML layout of Accept in the file
 }
 
 // RunsBenchmarks reports whether msgpath check compares the project's benchmarks.
@@ -41,7 +41,7 @@ func (s Settings) RunsBenchmarks() bool { return s.Benchmarks == nil || *s.Bench
 // StrictAliasing reports whether a finding that needs a review fails msgpath check.
 func (s Settings) StrictAliasing() bool { return s.Aliasing == "strict" }
 
-// TracesAs reports whether two settings give the same traced programs.
+// TracesAs reports whether s and other produce the same traced programs.
 func (s Settings) TracesAs(other Settings) bool {
 	return s.Per == other.Per && s.MinBytes == other.MinBytes && slices.Equal(s.Events, other.Events)
 }
@@ -127,7 +127,7 @@ func parseSettings(text []byte) (s Settings, err error) {
 	return s, err
 }
 
-// acceptListOf finds out how valid settings write their list of accepted findings.
+// acceptListOf returns the YAML layout of the list of accepted findings in text, which must be valid settings.
 func acceptListOf(text []byte) (accept.List, error) {
 	var file struct{ Accept yaml.Node }
 	if err := yaml.Load(text, &file); err != nil {

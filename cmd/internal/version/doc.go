@@ -1,2 +1,2 @@
-// Package version describes the running program for its flag --version.
+// Package version describes the running program for its --version flag.
 package version

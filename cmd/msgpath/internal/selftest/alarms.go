@@ -14,47 +14,53 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// The rate at which A/A comparisons report a slowdown has two bounds. To show that it is
-// below diff's nominal rate would take thousands of comparisons, so that one can only be refuted.
+// An A/A comparison compares runs of the same code, so a slowdown that it reports is a false alarm. The confidence
+// interval of the false-alarm rate is tested against two bounds. Showing that the rate is below diff's nominal rate
+// would take thousands of comparisons, so the nominal rate can only be refuted.
 const (
-	nominalAlarms = 0.01 // fails if the whole interval is above it
-	maxAlarms     = 0.05 // passes only if the whole interval is below it
+	nominalAlarmRate = 0.01 // the self-test fails if the whole interval is above this rate
+	maxAlarmRate     = 0.05 // the self-test passes only if the whole interval is below this rate
 )
 
-// While neither bound decides, comparisons go on in batches. After 400 the interval is too
-// narrow to contain both.
-const batch = 100
+// While the interval contains both bounds, further comparisons are made in batches. After 400 comparisons
+// the interval is too narrow to contain both.
+const comparisonsPerBatch = 100
 
-// alarms counts A/A comparisons, and those in which a count or a time was called worse.
-type alarms struct{ compared, counts, times int }
+// alarms counts A/A comparisons, and those in which diff reported a count or a time as worse.
+type alarms struct{ compared, countAlarms, timeAlarms int }
 
 func (a alarms) exitCode() int {
 	switch low, high := a.interval(); {
-	case a.counts > 0 || low > nominalAlarms:
+	case a.countAlarms > 0 || low > nominalAlarmRate:
 		return verdict.ExitFailed
-	case high > maxAlarms:
+	case high > maxAlarmRate:
 		return verdict.ExitUnexamined
 	}
 	return verdict.ExitOK
 }
 
-// likeRuns are the runs of one comparison: six for each of two sides, alternating.
-const likeRuns = 12
+// runsPerComparison is six runs for each of the two sides, which alternate.
+const runsPerComparison = 12
 
-// comparisonsAtOnce share one call of bench.
-const comparisonsAtOnce = 10
+// maxComparisonsPerBench is how many comparisons take their runs from one invocation of msgpath bench.
+const maxComparisonsPerBench = 10
 
-// compareLike makes n comparisons of runs of the same code. Each run is a worker process, as in a user's benchmark.
-func (s *selftest) compareLike(ctx context.Context, a *alarms, n int, progress *bench.Progress) error {
-	for ; n > 0; n -= comparisonsAtOnce {
-		runs := likeRuns * min(n, comparisonsAtOnce)
-		all, err := s.bench(ctx, s.options.Program, append([]string{bench.Micro, "--path=zerocopy", "--archive=memory", fmt.Sprint("--runs=", runs)}, smallFlags...)...)
+// runAAComparisons makes n A/A comparisons and adds them to a. Each run is a worker process, as in a user's benchmark.
+func (s *selftest) runAAComparisons(ctx context.Context, a *alarms, n int, progress *bench.Progress) error {
+	for ; n > 0; n -= maxComparisonsPerBench {
+		runs := runsPerComparison * min(n, maxComparisonsPerBench)
+		all, err := s.runBench(ctx, s.options.Program, append([]string{
+			bench.Micro, "--path=zerocopy", "--archive=memory",
+			fmt.Sprint("--runs=", runs),
+		}, smallFlags...)...)
 		if err != nil {
 			return fmt.Errorf("selftest: A/A comparison: %w", err)
 		}
-		for i := range runs / likeRuns {
+		for i := range runs / runsPerComparison {
 			progress.Step("A/A comparisons")
-			if err := a.compare(all.Only(func(_ verdict.Series, run int) bool { return (run-1)/likeRuns == i })); err != nil {
+			if err := a.compare(all.Only(func(_ verdict.Series, run int) bool {
+				return (run-1)/runsPerComparison == i
+			})); err != nil {
 				return err
 			}
 		}
@@ -77,17 +83,17 @@ func (a *alarms) compare(all verdict.Record) error {
 	a.compared++
 	switch {
 	case diff.Compare(even, odd, diff.Options{}).Exit != verdict.ExitOK:
-		a.counts++
+		a.countAlarms++
 	case diff.Compare(even, odd, diff.Options{StrictTimes: true}).Exit != verdict.ExitOK:
-		a.times++
+		a.timeAlarms++
 	}
 	return nil
 }
 
 // interval returns the exact (Clopper-Pearson) 95 % interval of the share of comparisons
-// in which a time was called worse.
+// in which a time was reported as worse.
 func (a alarms) interval() (low, high float64) {
-	k, n := float64(a.times), float64(a.compared)
+	k, n := float64(a.timeAlarms), float64(a.compared)
 	high = 1
 	if k > 0 {
 		low = stats.InvCDF(beta{k, n - k + 1})(0.025)
@@ -105,8 +111,8 @@ func (d beta) CDF(x float64) float64 { return mathx.BetaInc(min(max(x, 0), 1), d
 
 func (beta) Bounds() (low, high float64) { return 0, 1 }
 
-// detectsSlowdown is the control of an A/A comparison: if the same runs could not show a
-// thousandfold slowdown, the absence of alarms would mean nothing.
+// detectsSlowdown reports whether diff fails once the times of after are a thousand times as long. This is the positive
+// control of an A/A comparison: if its runs could not show such a slowdown, the absence of alarms would mean nothing.
 func detectsSlowdown(before, after verdict.Record) bool {
 	after.Samples = slices.Clone(after.Samples)
 	for i, s := range after.Samples {

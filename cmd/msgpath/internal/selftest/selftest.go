@@ -18,34 +18,35 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Options say how much is tried.
+// Options configure [Run].
 type Options struct {
 	Dir         string    // directory of this module's source
-	Program     string    // msgpath, as built from that source
+	Program     string    // path of the msgpath binary that was built from that source
 	Comparisons int       // A/A comparisons, at least 1; more follow while the false-alarm rate is undecided
-	Progress    io.Writer // nil: not shown
+	Progress    io.Writer // receives progress output; may be nil
 }
 
-// A Report says which mutants no judge noticed, and how often like was called worse than like.
+// A Report lists the mutants that got a wrong verdict, and says how often A/A comparisons raised a false alarm.
 type Report struct {
-	groups []result
+	groups []groupResult
 	alarms alarms
 }
 
-// result is what came of the mutants of one kind.
-type result struct {
+// groupResult is the outcome of one group of mutants.
+type groupResult struct {
 	name     string
 	tried    int
-	survived []string // with the judges that were wrong
+	survived []string // for each mutant with a wrong verdict, its name and what was wrong
 }
 
 type selftest struct {
 	options Options
 	tmp     string
-	clean   verdict.Record // two unharmed runs of each path
+	clean   verdict.Record // two runs of each path without any fault
 }
 
-// Run tries everything. The error is for what keeps it from being tried.
+// Run tries all mutants and makes the A/A comparisons. An error means that the self-test could not be completed.
+// Wrong verdicts are in the report.
 func Run(ctx context.Context, o Options) (report Report, err error) {
 	if !counters.Enabled {
 		return report, errors.New("selftest: this build does not count: build with -tags msgpathcounters")
@@ -58,7 +59,7 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		return report, fmt.Errorf("selftest: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(s.tmp)) }()
-	if err := s.begin(ctx); err != nil {
+	if err := s.makeCleanRuns(ctx); err != nil {
 		return report, err
 	}
 	groups, err := s.groups()
@@ -72,61 +73,61 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 	progress := bench.NewProgress(o.Progress, steps)
 	defer progress.Done()
 	for _, g := range groups {
-		tried, err := s.try(ctx, g, progress)
+		result, err := s.tryGroup(ctx, g, progress)
 		if err != nil {
 			return report, err
 		}
-		report.groups = append(report.groups, tried)
+		report.groups = append(report.groups, result)
 	}
-	err = s.compareLike(ctx, &report.alarms, o.Comparisons, progress)
+	err = s.runAAComparisons(ctx, &report.alarms, o.Comparisons, progress)
 	for err == nil && report.alarms.exitCode() == verdict.ExitUnexamined {
-		err = s.compareLike(ctx, &report.alarms, batch, bench.NewProgress(nil, 0))
+		err = s.runAAComparisons(ctx, &report.alarms, comparisonsPerBatch, bench.NewProgress(nil, 0))
 	}
 	return report, err
 }
 
-// small returns the options of runs that cost little.
-func small() bench.Options {
+// smallOptions returns the options of a short, cheap benchmark run.
+func smallOptions() bench.Options {
 	o := bench.DefaultOptions()
 	o.Messages, o.WarmupMicro, o.WarmupMacro, o.Runs, o.Cold = 20, 2, 2, 1, true
 	o.Profile = bench.Profile{Sizes: []int{1000}, Mix: []int{100}}
 	return o
 }
 
-// smallFlags are the flags of msgpath bench that come to small.
+// smallFlags are the flags of msgpath bench that correspond to smallOptions.
 var smallFlags = []string{"--cold", "--messages=20", "--warmup=2", "--profile=1kB@100"}
 
-// bench runs the command bench of a program and returns its result. The exit code says
-// nothing: a mutant's own verdict fails, as it should.
-func (s *selftest) bench(ctx context.Context, program string, args ...string) (verdict.Record, error) {
+// runBench runs "program bench" with args and returns the record that it writes. It ignores the exit code,
+// because a mutant is expected to fail its own verdict.
+func (s *selftest) runBench(ctx context.Context, program string, args ...string) (verdict.Record, error) {
 	out := filepath.Join(s.tmp, "out")
-	if err := os.RemoveAll(out); err != nil { // an earlier result would pass for this one's
+	if err := os.RemoveAll(out); err != nil { // an earlier result must not be mistaken for this run's
 		return verdict.Record{}, err
 	}
-	_, ran := command.Output(ctx, s.tmp, nil, append([]string{program, "bench", "--out=" + out}, args...)...)
+	_, runErr := command.Output(ctx, s.tmp, nil, append([]string{program, "bench", "--out=" + out}, args...)...)
 	run, err := verdict.ReadFiles(filepath.Join(out, "bench.json"))
 	if err != nil {
-		return run, fmt.Errorf("the benchmark left no result: %w", errors.Join(ran, err))
+		return run, fmt.Errorf("the benchmark left no result: %w", errors.Join(runErr, err))
 	}
 	return run, nil
 }
 
-// begin makes the unharmed runs.
-func (s *selftest) begin(ctx context.Context) (err error) {
-	o := small()
+// makeCleanRuns sets s.clean.
+func (s *selftest) makeCleanRuns(ctx context.Context) (err error) {
+	o := smallOptions()
 	o.Runs = 2
 	s.clean, err = bench.Run(ctx, o)
 	return err
 }
 
-// try asks every judge that has an opinion about each mutant.
-func (s *selftest) try(ctx context.Context, g group, progress *bench.Progress) (result, error) {
-	r := result{name: g.name}
+// tryGroup runs each mutant of g, and compares the exit codes of the judges with those that the mutant wants.
+func (s *selftest) tryGroup(ctx context.Context, g group, progress *bench.Progress) (groupResult, error) {
+	r := groupResult{name: g.name}
 	for _, m := range g.mutants {
 		progress.Step(g.name + ": " + m.name)
 		run, err := m.run(ctx)
 		if err == nil {
-			run, err = reread(run)
+			run, err = roundTrip(run)
 		}
 		if err != nil {
 			return r, fmt.Errorf("selftest: %s: %w", m.name, err)
@@ -134,11 +135,11 @@ func (s *selftest) try(ctx context.Context, g group, progress *bench.Progress) (
 		r.tried++
 		var wrong []string
 		for _, j := range judges {
-			want, asked := m.want[j.name]
-			if !asked {
+			want, applies := m.want[j.name]
+			if !applies {
 				continue
 			}
-			exit, err := j.exit(run, s.clean)
+			exit, err := j.exitCode(run, s.clean)
 			if err != nil {
 				return r, fmt.Errorf("selftest: %s: %s: %w", m.name, j.name, err)
 			}
@@ -156,14 +157,14 @@ func (s *selftest) try(ctx context.Context, g group, progress *bench.Progress) (
 	return r, ctx.Err()
 }
 
-// hasReason reports whether a text is part of the reason for an invalid run, or of a criterion's evidence.
+// hasReason reports whether text occurs in the reason why a run of r is invalid, or in a criterion's evidence.
 func hasReason(r verdict.Record, text string) bool {
 	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return strings.Contains(run.Unusable, text) }) ||
 		slices.ContainsFunc(r.Acceptance, func(c verdict.Criterion) bool { return strings.Contains(c.Evidence, text) })
 }
 
-// reread writes a record and reads it back, as the commands do.
-func reread(run verdict.Record) (verdict.Record, error) {
+// roundTrip writes a record as JSON and reads it back, as the commands do.
+func roundTrip(run verdict.Record) (verdict.Record, error) {
 	var text bytes.Buffer
 	if err := verdict.WriteJSON(&text, run); err != nil {
 		return run, err
@@ -171,9 +172,8 @@ func reread(run verdict.Record) (verdict.Record, error) {
 	return verdict.Read(text.Bytes())
 }
 
-// ExitCode returns 0 if every judge noticed every mutant and like was not called worse than
-// like more often than allowed, 1 if not, and 4 if nothing was tried or the false-alarm rate
-// is undecided.
+// ExitCode returns 1 if a mutant got a wrong verdict or the A/A comparisons raised too many false alarms.
+// Otherwise it returns 4 if no mutant was tried or the false-alarm rate is undecided, and else 0.
 func (r Report) ExitCode() int {
 	exit := r.alarms.exitCode()
 	tried := 0
@@ -189,12 +189,12 @@ func (r Report) ExitCode() int {
 	return exit
 }
 
-// WriteText writes what every judge noticed, and what it did not.
+// WriteText writes a summary of each group of mutants and of the A/A comparisons, and lists wrong verdicts.
 func (r Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	for _, g := range r.groups {
 		noticed := "got the expected verdict from each check that applies"
-		if g.name == harmless {
+		if g.name == harmlessGroup {
 			noticed = "accepted by every check"
 		}
 		fmt.Fprintf(&b, "%s: %d tried, %d %s\n", g.name, g.tried, g.tried-len(g.survived), noticed)
@@ -209,9 +209,10 @@ func (r Report) WriteText(w io.Writer) error {
 	if a := r.alarms; a.compared > 0 {
 		low, high := a.interval()
 		fmt.Fprintf(&b, "A/A:  %d compared, counts called worse in %d, times in %d (95 %% interval %.1f to %.1f %%)\n",
-			a.compared, a.counts, a.times, 100*low, 100*high)
+			a.compared, a.countAlarms, a.timeAlarms, 100*low, 100*high)
 		if a.exitCode() != verdict.ExitOK {
-			fmt.Fprintf(&b, "  MISSED: no count may differ, and the interval must start at or below %g %% and end at or below %g %%\n", 100*nominalAlarms, 100*maxAlarms)
+			fmt.Fprintf(&b, "  MISSED: no count may differ, and the interval must start at or below %g %% and end at or below %g %%\n",
+				100*nominalAlarmRate, 100*maxAlarmRate)
 		}
 	}
 	_, err := io.WriteString(w, b.String())

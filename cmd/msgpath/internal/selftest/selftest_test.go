@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // unharmed makes the unharmed runs once for all tests.
 var unharmed = sync.OnceValues(func() (*selftest, error) {
 	s := &selftest{options: Options{Dir: "../../../.."}}
-	return s, s.begin(context.Background())
+	return s, s.makeCleanRuns(context.Background())
 })
 
 func begun(t *testing.T) *selftest {
@@ -42,12 +42,12 @@ func begun(t *testing.T) *selftest {
 func TestJudgesNotice(t *testing.T) {
 	testutil.Slow(t)
 	s := begun(t)
-	limits, err := s.brokenLimits()
+	limits, err := s.limitMutants()
 	if err != nil {
 		t.Fatal(err)
 	}
 	kinds := group{name: "work"}
-	for i, work := range s.work()[:len(extraWork)*len(extraWork)] {
+	for i, work := range s.workMutants()[:len(extraWork)*len(extraWork)] {
 		if i%len(extraWork) == i/len(extraWork) { // another event and call site each time
 			kinds.mutants = append(kinds.mutants, work)
 		}
@@ -56,12 +56,12 @@ func TestJudgesNotice(t *testing.T) {
 		group
 		least int
 	}{
-		{group{"outcome", s.outcomes()}, 40},
+		{group{"outcome", s.outcomeMutants()}, 40},
 		{group{"limit", limits[:min(5, len(limits))]}, 5},
 		{kinds, len(extraWork)},
-		{group{harmless, s.harmlessChanges()}, 7},
+		{group{harmlessGroup, s.harmlessChanges()}, 7},
 	} {
-		r, err := s.try(t.Context(), tt.group, bench.NewProgress(nil, 0))
+		r, err := s.tryGroup(t.Context(), tt.group, bench.NewProgress(nil, 0))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ func TestWorkCoversEverything(t *testing.T) {
 	}
 	names := make(map[string]bool)
 	var all strings.Builder
-	for _, m := range new(selftest).work() {
+	for _, m := range new(selftest).workMutants() {
 		if names[m.name] {
 			t.Errorf("%s is there twice", m.name)
 		}
@@ -101,14 +101,14 @@ func TestWorkCoversEverything(t *testing.T) {
 func TestMissedMutant(t *testing.T) {
 	s := begun(t)
 	blind := mutant{
-		name: "nothing is wrong", want: map[string]int{byDiff: failed, byLock: failed, byChange: failed}, reason: "lost",
+		name: "nothing is wrong", want: map[string]int{byDiff: failed, byLock: failed, byNoRise: failed}, reason: "lost",
 		run: func(context.Context) (verdict.Record, error) { return s.clean, nil },
 	}
-	tried, err := s.try(t.Context(), group{"work", []mutant{blind}}, bench.NewProgress(nil, 0))
+	tried, err := s.tryGroup(t.Context(), group{"work", []mutant{blind}}, bench.NewProgress(nil, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Report{groups: []result{tried}, alarms: alarms{compared: 1}}
+	r := Report{groups: []groupResult{tried}, alarms: alarms{compared: 1}}
 	var text strings.Builder
 	if err := r.WriteText(&text); err != nil || r.ExitCode() != verdict.ExitFailed {
 		t.Errorf("exit code %d, %v", r.ExitCode(), err)
@@ -122,20 +122,20 @@ func TestMissedMutant(t *testing.T) {
 }
 
 func TestExitCode(t *testing.T) {
-	noticed := []result{{name: "work", tried: 3}}
+	noticed := []groupResult{{name: "work", tried: 3}}
 	for _, tt := range []struct {
 		name string
 		r    Report
 		want int
 	}{
-		{"all noticed", Report{noticed, alarms{compared: 1000, times: 10}}, verdict.ExitOK},
+		{"all noticed", Report{noticed, alarms{compared: 1000, timeAlarms: 10}}, verdict.ExitOK},
 		{"nothing tried", Report{}, verdict.ExitUnexamined},
 		{"nothing compared", Report{groups: noticed}, verdict.ExitUnexamined},
-		{"too many alarms", Report{noticed, alarms{compared: 1000, times: 20}}, verdict.ExitFailed},
+		{"too many alarms", Report{noticed, alarms{compared: 1000, timeAlarms: 20}}, verdict.ExitFailed},
 		{"no alarm in 100", Report{noticed, alarms{compared: 100}}, verdict.ExitOK},
-		{"3 alarms in 100", Report{noticed, alarms{compared: 100, times: 3}}, verdict.ExitUnexamined},
+		{"3 alarms in 100", Report{noticed, alarms{compared: 100, timeAlarms: 3}}, verdict.ExitUnexamined},
 		{"too few to bound the rate", Report{noticed, alarms{compared: 10}}, verdict.ExitUnexamined},
-		{"a count differs", Report{noticed, alarms{compared: 1000, counts: 1}}, verdict.ExitFailed},
+		{"a count differs", Report{noticed, alarms{compared: 1000, countAlarms: 1}}, verdict.ExitFailed},
 	} {
 		if got := tt.r.ExitCode(); got != tt.want {
 			t.Errorf("%s: exit code %d, want %d", tt.name, got, tt.want)
@@ -156,7 +156,7 @@ func TestInterval(t *testing.T) {
 		{10, 1000, 0.004806, 0.018314},
 		{1, 10, 0.002529, 0.445016},
 	} {
-		low, high := alarms{times: tt.times, compared: tt.compared}.interval()
+		low, high := alarms{timeAlarms: tt.times, compared: tt.compared}.interval()
 		if math.Abs(low-tt.low) > 1e-6 || math.Abs(high-tt.high) > 1e-6 {
 			t.Errorf("%d of %d: %v to %v, want %v to %v", tt.times, tt.compared, low, high, tt.low, tt.high)
 		}
@@ -164,8 +164,8 @@ func TestInterval(t *testing.T) {
 }
 
 func TestFourBatchesAlwaysDecide(t *testing.T) {
-	for times := range 4*batch + 1 {
-		if a := (alarms{compared: 4 * batch, times: times}); a.exitCode() == verdict.ExitUnexamined {
+	for times := range 4*comparisonsPerBatch + 1 {
+		if a := (alarms{compared: 4 * comparisonsPerBatch, timeAlarms: times}); a.exitCode() == verdict.ExitUnexamined {
 			t.Errorf("%+v is undecided", a)
 		}
 	}
@@ -179,14 +179,14 @@ func TestTwoRunsDetectNoSlowdown(t *testing.T) {
 
 func TestCompareLike(t *testing.T) {
 	begun(t)
-	o := small()
-	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", likeRuns
+	o := smallOptions()
+	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", runsPerComparison
 	runs, err := bench.Run(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var a alarms
-	if err := a.compare(runs); err != nil || a.compared != 1 || a.counts != 0 {
+	if err := a.compare(runs); err != nil || a.compared != 1 || a.countAlarms != 0 {
 		t.Errorf("%+v, %v", a, err)
 	}
 }

@@ -14,26 +14,26 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A sourceMutant is a change of this module's source that a compiler accepts.
+// A sourceMutant is a fault in this module's source: a text replacement in one file that still compiles.
 type sourceMutant struct {
 	name     string
 	file     string
-	old, new string   // old is there once
-	flags    []string // of msgpath bench all
+	old, new string   // old must occur exactly once in file
+	flags    []string // added to msgpath bench all
 	want     map[string]int
-	reason   string // as in mutant
+	reason   string // see mutant.reason
 }
 
 var sourceMutants = []sourceMutant{
 	{
 		name: "the archive hashes for itself", file: "archive/archive.go",
 		old: "env.Key(siteArchive)", new: "env.Fresh().Key(siteArchive)",
-		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byChange: failed, byClaims: failed},
+		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byNoRise: failed, byClaims: failed},
 	},
 	{
 		name: "the handler forgets the Envelope that came along", file: "relay/dispatch.go",
 		old: "if env == nil {", new: "if true {",
-		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byChange: failed, byClaims: failed},
+		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byNoRise: failed, byClaims: failed},
 	},
 	{
 		name: "a decode is not counted", file: "message/envelope.go",
@@ -55,18 +55,18 @@ var sourceMutants = []sourceMutant{
 	},
 }
 
-// unsafeMutant saves work and is wrong. The workload has no meta, so only the tests of acceptance can notice.
+// unsafeMutant removes a necessary copy. The workload's messages have no Meta, so only the acceptance tests can notice.
 var unsafeMutant = sourceMutant{
 	name: "Seal shares the caller's meta", file: "message/seal.go",
 	old: "a.m.Meta = bytes.Clone(m.Meta)", new: "a.m.Meta = m.Meta",
 	want:   map[string]int{byTests: failed},
-	reason: "./message: TestSeal", // and not an error of the build
+	reason: "./message: TestSeal", // a test must fail, not the build
 }
 
-// mutantsFile is this file, for whoever has edited the text that a mutant replaces.
+// mutantsFile is this file. Errors name it, so that whoever edits text that a mutant replaces can update the mutant.
 const mutantsFile = "cmd/msgpath/internal/selftest/source.go"
 
-// apply returns the changed file of the module in dir.
+// apply returns the mutated content of m.file, which it reads from the module in dir.
 func (m sourceMutant) apply(dir string) ([]byte, error) {
 	source, err := os.ReadFile(filepath.Join(dir, m.file))
 	if err != nil {
@@ -93,17 +93,17 @@ func (m sourceMutant) overlay(dir, tmp string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	list := filepath.Join(tmp, "overlay.json")
+	overlayFile := filepath.Join(tmp, "overlay.json")
 	if err := os.WriteFile(changed, source, 0o600); err != nil {
 		return "", err
 	}
-	if err := os.WriteFile(list, overlay, 0o600); err != nil {
+	if err := os.WriteFile(overlayFile, overlay, 0o600); err != nil {
 		return "", err
 	}
-	return "-overlay=" + list, nil
+	return "-overlay=" + overlayFile, nil
 }
 
-// compile builds the command with one file changed.
+// compile builds msgpath with the mutated file, and returns the path of the binary.
 func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program string, err error) {
 	overlay, err := m.overlay(dir, tmp)
 	if err != nil {
@@ -116,22 +116,22 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 	return program, nil
 }
 
-// sources returns the mutants that are compiled and run.
-func (s *selftest) sources() (all []mutant) {
+// compiledMutants returns the mutants that edit the source: sourceMutants and unsafeMutant.
+func (s *selftest) compiledMutants() (all []mutant) {
 	for _, m := range sourceMutants {
 		all = append(all, mutant{name: m.name, want: m.want, reason: m.reason, run: func(ctx context.Context) (verdict.Record, error) {
 			program, err := m.compile(ctx, s.options.Dir, s.tmp)
 			if err != nil {
 				return verdict.Record{}, err
 			}
-			return s.bench(ctx, program, append([]string{"all", "--runs=1"}, m.flags...)...)
+			return s.runBench(ctx, program, append([]string{"all", "--runs=1"}, m.flags...)...)
 		}})
 	}
-	return append(all, s.tested(unsafeMutant))
+	return append(all, s.judgedByTests(unsafeMutant))
 }
 
-// tested returns a mutant that has the figures of the unharmed run, and its own outcome of acceptance's tests.
-func (s *selftest) tested(m sourceMutant) mutant {
+// judgedByTests returns a mutant that runs the acceptance tests with m applied. Its figures come from the clean runs.
+func (s *selftest) judgedByTests(m sourceMutant) mutant {
 	return mutant{name: m.name, want: m.want, reason: m.reason, run: func(ctx context.Context) (verdict.Record, error) {
 		overlay, err := m.overlay(s.options.Dir, s.tmp)
 		if err != nil {

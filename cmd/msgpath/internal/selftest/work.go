@@ -15,14 +15,14 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// work does an event for real and counts it.
+// A work performs one event, such as a decode, on a message's wire bytes and counts it at a call site.
 type work struct {
 	kind event.Kind
 	do   func(counts counters.Set, site counters.Site, wire []byte)
 }
 
-// done keeps what was made from being optimised away.
-var done atomic.Int64
+// sink keeps the compiler from optimising the extra work away.
+var sink atomic.Int64
 
 var extraWork = []work{
 	{event.Decode, func(counts counters.Set, site counters.Site, wire []byte) {
@@ -30,7 +30,7 @@ var extraWork = []work{
 		if counters.Enabled {
 			counters.Decode(counts, site, len(wire))
 		}
-		note(len(m.GetPayload()), err)
+		consume(len(m.GetPayload()), err)
 	}},
 	{event.Hash, func(counts counters.Set, site counters.Site, wire []byte) {
 		m, err := message.Aliasing.Decode(wire) //msgpath:uncounted the decode only makes what is hashed; the mutant is one hash
@@ -38,37 +38,38 @@ var extraWork = []work{
 		if counters.Enabled {
 			counters.Hash(counts, site, len(m.GetPayload()))
 		}
-		note(int(sum[0]), err)
+		consume(int(sum[0]), err)
 	}},
 	{event.IDHash, func(counts counters.Set, site counters.Site, wire []byte) {
 		id := relay.GossipID(bench.PubsubTopic, wire)
 		if counters.Enabled {
 			counters.IDHash(counts, site, len(wire))
 		}
-		note(len(id), nil)
+		consume(len(id), nil)
 	}},
 	{event.Encode, func(counts counters.Set, site counters.Site, wire []byte) {
 		var m pb.WakuMessage
 		err := proto.Unmarshal(wire, &m) //msgpath:uncounted the decode only makes what is encoded; the mutant is one encode
-		again, encodeErr := proto.Marshal(&m)
+		encoded, encodeErr := proto.Marshal(&m)
 		if counters.Enabled {
-			counters.Encode(counts, site, len(again))
+			counters.Encode(counts, site, len(encoded))
 		}
-		note(len(again), err)
-		note(0, encodeErr)
+		consume(len(encoded), err)
+		consume(0, encodeErr)
 	}},
 	{event.Copy, func(counts counters.Set, site counters.Site, wire []byte) {
-		again := bytes.Clone(wire)
+		copied := bytes.Clone(wire)
 		if counters.Enabled {
-			counters.Copy(counts, site, len(again))
+			counters.Copy(counts, site, len(copied))
 		}
-		note(len(again), nil)
+		consume(len(copied), nil)
 	}},
 }
 
-func note(n int, err error) {
+// consume adds n, which depends on the result of some work, to sink. It panics if the work failed.
+func consume(n int, err error) {
 	if err != nil {
 		panic(fmt.Sprintf("selftest: work on a message of the workload: %v", err))
 	}
-	done.Add(int64(n))
+	sink.Add(int64(n))
 }

@@ -15,15 +15,15 @@ import (
 // working directory.
 type Options struct {
 	Dir      string            // where the go command runs; default: the working directory
-	Patterns []string          // packages whose findings are wanted; default ./...
-	Tags     []string          // build tags beside msgpathcounters
-	Overlay  map[string][]byte // absolute file name: text to read in its place
+	Patterns []string          // packages to report on; default ./...
+	Tags     []string          // build tags in addition to msgpathcounters
+	Overlay  map[string][]byte // replacement contents of files, by absolute name
 }
 
 // Examine looks for events that nothing counts. It loads the whole module of
-// o.Dir, since callers cover what they call, and reports on the packages that
-// o.Patterns name. An error means that a package could not be read or is not
-// valid Go, or wraps the error of ctx.
+// o.Dir, since a counter in any caller may cover an event, and reports on the packages that
+// o.Patterns name. It fails if a package cannot be read or is not
+// valid Go. If ctx ends, the error wraps ctx.Err().
 func Examine(ctx context.Context, o Options) (Report, error) {
 	patterns := o.Patterns
 	if len(patterns) == 0 {
@@ -54,8 +54,8 @@ func Examine(ctx context.Context, o Options) (Report, error) {
 }
 
 // ExamineOnly is Examine for some packages of the module whose root is dir. It
-// neither reads nor compiles the packages that import them, so their calls cover
-// nothing.
+// neither reads nor compiles the packages that import them, so counters in those
+// importers cover nothing.
 func ExamineOnly(ctx context.Context, dir string, patterns []string) (Report, error) {
 	root, err := filepath.Abs(dir)
 	if err != nil {
@@ -77,7 +77,7 @@ func reportOf(summaries []*summary) Report {
 	return newReport(summaries, all)
 }
 
-// summaries reads packages with their source. Files are named relative to root.
+// summaries loads the packages that match patterns and summarizes each. File names in the result are relative to root.
 func (o Options) summaries(ctx context.Context, patterns []string, root string) ([]*summary, error) {
 	pkgs, err := o.load(ctx, packages.LoadSyntax|packages.NeedModule, patterns)
 	if err != nil {
@@ -90,17 +90,16 @@ func (o Options) summaries(ctx context.Context, patterns []string, root string) 
 	return all, nil
 }
 
-// shownErrors is how many errors of the source are told.
-const shownErrors = 10
+// maxShownErrors is how many package errors load returns in full.
+const maxShownErrors = 10
 
-// load loads packages as the counting build has them, or returns what is wrong
-// with them.
+// load loads packages with the build tag msgpathcounters. Its error includes the errors of the packages.
 func (o Options) load(ctx context.Context, mode packages.LoadMode, patterns []string) ([]*packages.Package, error) {
 	tags := strings.Join(append([]string{"msgpathcounters"}, o.Tags...), ",")
 	pkgs, err := packages.Load(&packages.Config{
 		Context: ctx, Mode: mode, Dir: o.Dir, BuildFlags: []string{"-tags=" + tags}, Overlay: o.Overlay,
 	}, patterns...)
-	if ctx.Err() != nil { // package packages does not always say so
+	if ctx.Err() != nil { // packages.Load does not always report that ctx has ended
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -109,16 +108,16 @@ func (o Options) load(ctx context.Context, mode packages.LoadMode, patterns []st
 	var errs []error
 	hasPosition := func(e packages.Error) bool { return e.Pos != "" && e.Pos != "-" }
 	for _, p := range pkgs {
-		// Without a position is what the compiler says of a package; it repeats the others.
-		placed := slices.ContainsFunc(p.Errors, hasPosition)
+		// An error without a position is the compiler's output for the package, and repeats the errors that have one.
+		anyHasPosition := slices.ContainsFunc(p.Errors, hasPosition)
 		for _, e := range p.Errors {
-			if !placed || hasPosition(e) {
+			if !anyHasPosition || hasPosition(e) {
 				errs = append(errs, fmt.Errorf("uncounted: load %s: %w", p.PkgPath, e))
 			}
 		}
 	}
-	if n := len(errs) - shownErrors; n > 0 {
-		errs = append(errs[:shownErrors], fmt.Errorf("uncounted: load: %d more errors", n))
+	if n := len(errs) - maxShownErrors; n > 0 {
+		errs = append(errs[:maxShownErrors], fmt.Errorf("uncounted: load: %d more errors", n))
 	}
 	return pkgs, errors.Join(errs...)
 }

@@ -9,25 +9,25 @@ import (
 // directive begins a comment that declares an exception.
 const directive = "//msgpath:uncounted"
 
-// use notes that e is needed for an event at one more site.
-func (e *Exception) use(event Event) {
+// recordUse records that e is needed for an event at one more site.
+func (e *Exception) recordUse(event Event) {
 	e.Sites++
 	if name := event.String(); !slices.Contains(e.Events, name) {
 		e.Events = append(e.Events, name)
 	}
 }
 
-// readExceptions returns the exceptions of a file and enters them in r.except, by
-// the line that they are for: their own if it has code, or else the line after the
-// comment.
+// readExceptions returns the exceptions of a file, and enters each in r.exceptionsByLine under the line
+// that it applies to. That is the exception's own line if it has code, and otherwise the line after the
+// comment group.
 func (r *reader) readExceptions(file *ast.File) (all []*Exception) {
-	r.except = make(map[int]*Exception)
-	code := make(map[int]bool)
+	r.exceptionsByLine = make(map[int]*Exception)
+	hasCode := make(map[int]bool)
 	ast.Inspect(file, func(n ast.Node) bool {
 		if _, isComment := n.(*ast.CommentGroup); n == nil || isComment {
 			return false
 		}
-		code[r.Fset.Position(n.Pos()).Line], code[r.Fset.Position(n.End()).Line] = true, true
+		hasCode[r.Fset.Position(n.Pos()).Line], hasCode[r.Fset.Position(n.End()).Line] = true, true
 		return true
 	})
 	for _, group := range file.Comments {
@@ -39,10 +39,10 @@ func (r *reader) readExceptions(file *ast.File) (all []*Exception) {
 			e := &Exception{Place: r.place(c.Pos()), Reason: strings.TrimSpace(reason), Events: []string{}}
 			all = append(all, e)
 			line := e.Line
-			if !code[line] {
+			if !hasCode[line] {
 				line = r.place(group.End()).Line + 1
 			}
-			r.except[line] = e
+			r.exceptionsByLine[line] = e
 		}
 	}
 	return all

@@ -8,26 +8,28 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// works reports whether a function does more than count. Its counts are then for its own work, even
-// if that is no event that this package knows, and must not cover the events of its callers:
+// doesMoreThanCount reports whether u's function does work of its own. Its counters are then for that work, even
+// if the work is not an event that this package knows, and must not cover the events of its callers:
 //
 //	send(set, w, bytes.Clone(m.Body)) // send counts its write to w as a copy
-func (u *unit) works() bool {
-	return u.performs != 0 || u.reads || produces(u.fn.Signature())
+func (u *unit) doesMoreThanCount() bool {
+	return u.performs != 0 || u.readsBytes || resultsShowWork(u.fn.Signature())
 }
 
-// produces reports whether the results of a function show work, as an error or a decoded message
-// does. One that only counts may return an argument, a length, or a function to defer:
+// resultsShowWork reports whether the results of f show that it does work, as an error or a decoded message
+// does. A function that only counts may return an argument, a length, or a function to defer:
 //
 //	return copied(set, bytes.Clone(m.Body))
 //	defer copying(set, len(m.Body))()
-func produces(f *types.Signature) bool {
-	given := slices.Collect(f.Params().Variables())
+func resultsShowWork(f *types.Signature) bool {
+	inputs := slices.Collect(f.Params().Variables())
 	if f.Recv() != nil {
-		given = append(given, f.Recv())
+		inputs = append(inputs, f.Recv())
 	}
 	for result := range f.Results().Variables() {
-		isArgument := slices.ContainsFunc(given, func(v *types.Var) bool { return types.Identical(v.Type(), result.Type()) })
+		isArgument := slices.ContainsFunc(inputs, func(v *types.Var) bool {
+			return types.Identical(v.Type(), result.Type())
+		})
 		isLength := types.Identical(result.Type(), types.Typ[types.Int])
 		_, isFunc := result.Type().Underlying().(*types.Signature)
 		if !isArgument && !isLength && !isFunc {
@@ -37,27 +39,27 @@ func produces(f *types.Signature) bool {
 	return false
 }
 
-// findReaders marks the units that hand bytes to a function that reads them. A function outside
-// the program is assumed to.
-func (p *program) findReaders() {
+// markByteReaders sets readsBytes in each unit that passes bytes to a function that reads them. A function outside
+// the program is assumed to read them.
+func (p *program) markByteReaders() {
 	for _, u := range p.units {
 		for _, s := range u.sites {
-			if s.bytes && !p.packages[s.callee.Pkg()] {
-				u.reads = true
+			if s.passesBytes && !p.packages[s.callee.Pkg()] {
+				u.readsBytes = true
 			}
 		}
 	}
-	p.spread(func(u *unit, c caller) bool {
-		if c.reads || !u.reads || !c.site.bytes {
+	p.propagate(func(u *unit, c caller) bool {
+		if c.readsBytes || !u.readsBytes || !c.site.passesBytes {
 			return false
 		}
-		c.reads = true
+		c.readsBytes = true
 		return true
 	})
 }
 
 // readsBytes reports whether n needs the content of a byte slice, and not only its length. It leaves
-// the calls of declared functions to [program.findReaders].
+// the calls of declared functions to [program.markByteReaders].
 func (r *reader) readsBytes(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.IndexExpr:
@@ -84,8 +86,9 @@ func (r *reader) hasBytes(x ast.Expr) bool {
 	return t != nil && isBytes(t)
 }
 
-// inCount reports whether stack leads into a call of package counters, whose arguments only measure.
-func (r *reader) inCount(stack []ast.Node) bool {
+// inCounterCall reports whether stack contains a call of package counters. The arguments of such a call only
+// measure work, so they do not count as reading bytes.
+func (r *reader) inCounterCall(stack []ast.Node) bool {
 	return slices.ContainsFunc(stack, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
 		if !ok {

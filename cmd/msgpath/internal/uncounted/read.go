@@ -12,75 +12,75 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// A summary is what one package does.
+// A summary is what the analysis needs to know about one package.
 type summary struct {
 	pkg        *types.Package
 	units      []*unit
 	exceptions []*Exception
 }
 
-// A unit is a declared function with the literals in it, or the initial values
+// A unit is a declared function with the function literals in it, or the initializer
 // of a package-level variable.
 type unit struct {
-	pkg       *types.Package
-	fn        *types.Func // nil for variables
-	variable  string      // of variables
-	at        Place
-	sites     []*site
-	counts    []count
-	reads     bool       // it reads bytes; when packages are joined, also through others
-	exception *Exception // for the unit
-	whole     *Exception // for its package
+	pkg              *types.Package
+	fn               *types.Func // nil for variables
+	variable         string      // the variable's name; "" for functions
+	at               Place
+	sites            []*site
+	counterCalls     []counterCall
+	readsBytes       bool       // the unit reads bytes itself or, after newProgram, through its callees
+	exception        *Exception // applies to the whole unit; may be nil
+	packageException *Exception // applies to the unit's whole package; may be nil
 
-	// Filled in when packages are joined.
+	// newProgram and findUncounted fill in these fields.
 	callers  []caller
-	performs kinds // events that the unit may do, itself or through others
-	reported kinds // events with a finding that stands for all merged sites
+	performs eventSet // events that the unit may perform, itself or through its callees
+	reported eventSet // events for which one of the unit's merged sites already has a finding
 }
 
-// A site is where a unit does something: an event, or a mention of a function
-// that may do one.
+// A site is a place in a unit that performs an event, or that mentions (calls or uses as a value) a function
+// that may perform one.
 type site struct {
-	event  Event       // 0: a mention
-	callee *types.Func // nil for built-in functions and conversions
-	value  bool        // callee is used as a value, not called
-	bytes  bool        // callee is handed bytes
-	merged bool        // one finding stands for all such sites of the unit
-	what   string      // the site's name in a report
-	at     Place
-	scope  span
-	except *Exception // for the line
-	judged kinds
+	event         Event       // 0 if the site only mentions a function
+	callee        *types.Func // nil for built-in functions and conversions
+	isValue       bool        // callee is used as a value, not called
+	passesBytes   bool        // callee gets a byte slice as an argument
+	isMerged      bool        // the unit's merged sites share one finding for each kind of event
+	what          string      // the site's name in a report
+	at            Place
+	scope         span
+	lineException *Exception // may be nil
+	checked       eventSet   // events that checkSite has handled here
 }
 
-// A count is a call of package counters.
-type count struct {
+// A counterCall is a call of package counters, or of a helper that only counts.
+type counterCall struct {
 	event Event
 	scope span
 }
 
-// A span is the part of a unit that runs together: its source interval.
+// A span is the source interval of code that runs together: a whole unit, or a function literal. See reader.scope.
 type span struct{ from, to token.Pos }
 
-// meets reports whether one of the two lies in the other.
-func (s span) meets(t span) bool {
+// nestsWith reports whether s contains t or t contains s.
+func (s span) nestsWith(t span) bool {
 	return s.from <= t.from && t.to <= s.to || t.from <= s.from && s.to <= t.to
 }
 
-// A reader finds the sites and counts of one unit.
+// A reader finds the sites and counter calls in the units of one file, one unit at a time.
 type reader struct {
 	*packages.Package
-	root     string // directory of the module
-	except   map[int]*Exception
-	unit     *unit
-	whole    span
-	payloads map[types.Object]bool // variables that were assigned a payload
+	root             string // directory of the module
+	exceptionsByLine map[int]*Exception
+	unit             *unit // the unit that is being read
+	unitSpan         span
+	payloads         map[types.Object]bool // variables that were assigned a payload
 }
 
 // summarize reads the functions and variables of a package.
 func summarize(pkg *packages.Package, root string) *summary {
 	s := &summary{pkg: pkg.Types}
-	var whole *Exception
+	var packageException *Exception
 	for _, file := range pkg.Syntax {
 		if ast.IsGenerated(file) {
 			continue
@@ -88,13 +88,13 @@ func summarize(pkg *packages.Package, root string) *summary {
 		r := reader{Package: pkg, root: root}
 		all := r.readExceptions(file)
 		s.exceptions = append(s.exceptions, all...)
-		whole = cmp.Or(whole, r.except[r.place(file.Package).Line])
-		read := func(u *unit, decl ast.Node, declared ast.Node) {
+		packageException = cmp.Or(packageException, r.exceptionsByLine[r.place(file.Package).Line])
+		read := func(u *unit, decl ast.Node, outerDecl ast.Node) {
 			u.pkg, u.at = pkg.Types, r.place(decl.Pos())
-			u.exception = cmp.Or(r.except[u.at.Line], r.except[r.place(declared.Pos()).Line])
-			r.unit, r.whole, r.payloads = u, span{decl.Pos(), decl.End()}, make(map[types.Object]bool)
+			u.exception = cmp.Or(r.exceptionsByLine[u.at.Line], r.exceptionsByLine[r.place(outerDecl.Pos()).Line])
+			r.unit, r.unitSpan, r.payloads = u, span{decl.Pos(), decl.End()}, make(map[types.Object]bool)
 			ast.PreorderStack(decl, nil, r.visit)
-			u.dropKeptFields()
+			u.dropUnknownFieldEncodes()
 			s.units = append(s.units, u)
 		}
 		for _, decl := range file.Decls {
@@ -113,7 +113,7 @@ func summarize(pkg *packages.Package, root string) *summary {
 		}
 	}
 	for _, u := range s.units {
-		u.whole = whole
+		u.packageException = packageException
 	}
 	return s
 }
@@ -127,48 +127,47 @@ func (r *reader) place(pos token.Pos) Place {
 	return Place{File: filepath.ToSlash(p.Filename), Line: p.Line, Column: p.Column}
 }
 
-// dropKeptFields drops the encoding of fields by a function that decodes: it
-// keeps unknown fields.
-func (u *unit) dropKeptFields() {
-	onWire := func(e Event) func(*site) bool {
+// dropUnknownFieldEncodes removes u's protowire encodes if u also decodes with protowire. Such a function is taken
+// for a decoder that encodes only to preserve unknown fields.
+func (u *unit) dropUnknownFieldEncodes() {
+	isProtowire := func(e Event) func(*site) bool {
 		return func(s *site) bool { return s.event == e && s.callee != nil && s.callee.Pkg().Path() == wirePackage }
 	}
-	if slices.ContainsFunc(u.sites, onWire(Decode)) {
-		u.sites = slices.DeleteFunc(u.sites, onWire(Encode))
+	if slices.ContainsFunc(u.sites, isProtowire(Decode)) {
+		u.sites = slices.DeleteFunc(u.sites, isProtowire(Encode))
 	}
 }
 
 func (r *reader) visit(n ast.Node, stack []ast.Node) bool {
-	if r.readsBytes(n) && !r.inCount(stack) {
-		r.unit.reads = true
+	if r.readsBytes(n) && !r.inCounterCall(stack) {
+		r.unit.readsBytes = true
 	}
 	switch n := n.(type) {
 	case *ast.Ident:
 		if fn, ok := r.TypesInfo.Uses[n].(*types.Func); ok && fn.Pkg() != nil {
-			r.mention(n, fn.Origin(), stack)
+			r.recordMention(n, fn.Origin(), stack)
 		}
 	case *ast.CallExpr:
-		if what := r.copied(n, stack[len(stack)-1]); what != "" {
-			r.add(&site{event: Copy, what: what}, n, stack)
+		if what := r.describeCopy(n, stack[len(stack)-1]); what != "" {
+			r.addSite(&site{event: Copy, what: what}, n, stack)
 		}
 	case *ast.AssignStmt:
 		for i, from := range n.Rhs {
-			r.assign(n.Lhs[i], from)
+			r.recordAssignment(n.Lhs[i], from)
 		}
 	case *ast.ValueSpec:
 		for i, from := range n.Values {
-			r.assign(n.Names[i], from)
+			r.recordAssignment(n.Names[i], from)
 		}
 	}
 	return true
 }
 
-// mention notes that id names the function fn: a count, an event, or a function
-// that may do one.
-func (r *reader) mention(id *ast.Ident, fn *types.Func, stack []ast.Node) {
+// recordMention records that id names the function fn, either as a counter call or as a site.
+func (r *reader) recordMention(id *ast.Ident, fn *types.Func, stack []ast.Node) {
 	if fn.Pkg().Path() == CountersPath {
 		if e := countedBy[fn.Name()]; e != 0 && fn.Signature().Recv() == nil {
-			r.unit.counts = append(r.unit.counts, count{e, r.scope(stack)})
+			r.unit.counterCalls = append(r.unit.counterCalls, counterCall{e, r.scope(stack)})
 		}
 		return
 	}
@@ -177,16 +176,16 @@ func (r *reader) mention(id *ast.Ident, fn *types.Func, stack []ast.Node) {
 		recv = r.TypesInfo.Selections[sel].Recv()
 	}
 	call := callOf(id, stack)
-	s := &site{event: eventOf(fn, recv), callee: fn, value: call == nil, what: funcName(fn, r.Types)}
+	s := &site{event: eventOf(fn, recv), callee: fn, isValue: call == nil, what: funcName(fn, r.Types)}
 	if s.event == 0 && call != nil && slices.Contains(codecPackages, fn.Pkg().Path()) && r.takesMessage(call) {
 		s.event = codecNames.event(fn.Name())
 	}
-	s.bytes = call != nil && r.takesBytes(call) && !r.inCount(stack)
-	s.merged = s.event == Hash || fn.Pkg().Path() == wirePackage
-	r.add(s, id, stack)
+	s.passesBytes = call != nil && r.takesBytes(call) && !r.inCounterCall(stack)
+	s.isMerged = s.event == Hash || fn.Pkg().Path() == wirePackage
+	r.addSite(s, id, stack)
 }
 
-// callOf returns the call of the function that id names, nil if it is not called.
+// callOf returns the call of the function that id names, or nil if the function is not called there.
 func callOf(id *ast.Ident, stack []ast.Node) *ast.CallExpr {
 	var x ast.Node = id
 	for _, around := range slices.Backward(stack) {
@@ -205,16 +204,16 @@ func callOf(id *ast.Ident, stack []ast.Node) *ast.CallExpr {
 	return nil
 }
 
-// add adds a site at n. An exception for it stands at a line on which the
-// statement or an expression around n begins.
-func (r *reader) add(s *site, n ast.Node, stack []ast.Node) {
+// addSite adds s to the current unit, at the position of n. An exception applies to s if it is for the line on which
+// n begins, or on which an expression or the innermost statement around n begins.
+func (r *reader) addSite(s *site, n ast.Node, stack []ast.Node) {
 	s.at, s.scope = r.place(n.Pos()), r.scope(stack)
 	if sel, ok := stack[len(stack)-1].(*ast.SelectorExpr); ok && sel.Sel == n {
 		s.at = r.place(sel.Pos())
 	}
-	s.except = r.except[r.place(n.Pos()).Line]
+	s.lineException = r.exceptionsByLine[r.place(n.Pos()).Line]
 	for _, around := range slices.Backward(stack) {
-		s.except = cmp.Or(s.except, r.except[r.place(around.Pos()).Line])
+		s.lineException = cmp.Or(s.lineException, r.exceptionsByLine[r.place(around.Pos()).Line])
 		if _, ok := around.(ast.Stmt); ok {
 			break
 		}
@@ -222,9 +221,9 @@ func (r *reader) add(s *site, n ast.Node, stack []ast.Node) {
 	r.unit.sites = append(r.unit.sites, s)
 }
 
-// scope returns what runs together with the innermost node of stack: the unit,
-// or the innermost literal that is passed on and so may run at another time. A
-// literal that is called where it stands or has a local name is not passed on.
+// scope returns the code that runs together with the innermost node of stack. That is the innermost function literal
+// that is passed on, and so may run at another time, or else the whole unit. A
+// literal that is called in place or assigned to a local name is not passed on.
 func (r *reader) scope(stack []ast.Node) span {
 	for i, n := range slices.Backward(stack) {
 		lit, ok := n.(*ast.FuncLit)
@@ -244,11 +243,10 @@ func (r *reader) scope(stack []ast.Node) span {
 			return span{lit.Pos(), lit.End()}
 		}
 	}
-	return r.whole
+	return r.unitSpan
 }
 
-// funcName returns "f", "T.m" or "(*T).m", with the package's name unless that
-// is from.
+// funcName returns "f", "T.m" or "(*T).m", qualified with the package's name unless fn is in the package from.
 func funcName(fn *types.Func, from *types.Package) string {
 	qualifier := func(p *types.Package) string {
 		if p == from {
@@ -257,11 +255,11 @@ func funcName(fn *types.Func, from *types.Package) string {
 		return p.Name()
 	}
 	if recv := fn.Signature().Recv(); recv != nil {
-		of := types.TypeString(recv.Type(), qualifier)
-		if strings.HasPrefix(of, "*") {
-			of = "(" + of + ")"
+		recvName := types.TypeString(recv.Type(), qualifier)
+		if strings.HasPrefix(recvName, "*") {
+			recvName = "(" + recvName + ")"
 		}
-		return of + "." + fn.Name()
+		return recvName + "." + fn.Name()
 	}
 	return strings.TrimPrefix(qualifier(fn.Pkg())+"."+fn.Name(), ".")
 }

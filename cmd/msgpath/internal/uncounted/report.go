@@ -14,15 +14,15 @@ import (
 
 // A Report is what Examine found.
 type Report struct {
-	Version    int            `json:"version"`  // of this form: 1
-	Packages   int            `json:"packages"` // examined
-	Counts     int            `json:"counts"`   // counting calls in the module
-	Events     map[string]int `json:"events"`   // seen in the packages, counted or not, by name
+	Version    int            `json:"version"`  // version of the JSON format: 1
+	Packages   int            `json:"packages"` // number of packages examined
+	Counts     int            `json:"counts"`   // number of calls in the module that count an event
+	Events     map[string]int `json:"events"`   // number of events in the packages, counted or not, by name
 	Findings   []Finding      `json:"findings"`
 	Exceptions []Exception    `json:"exceptions"`
 }
 
-// A Place is where something stands.
+// A Place is a position in a source file.
 type Place struct {
 	File   string `json:"file"` // relative to the module, with slashes
 	Line   int    `json:"line"`
@@ -32,14 +32,14 @@ type Place struct {
 // String returns "file:line:column".
 func (p Place) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
 
-// A Finding is an event that nothing counts, or an exception that is wrong.
+// A Finding is an event that nothing counts, or an exception that has no reason or is not needed.
 type Finding struct {
 	Place
 	Event      string   `json:"event"`                // "decode", "encode", "hash", "copy" or "exception"
-	What       string   `json:"what,omitempty"`       // what is called
-	In         string   `json:"in,omitempty"`         // the function around it
-	CalledFrom []string `json:"calledFrom,omitempty"` // functions that mention that one
-	Message    string   `json:"message"`              // all of it in a line
+	What       string   `json:"what,omitempty"`       // the call or conversion that is reported
+	In         string   `json:"in,omitempty"`         // the function or variable that contains the event
+	CalledFrom []string `json:"calledFrom,omitempty"` // functions that call In or use it as a value
+	Message    string   `json:"message"`              // the whole finding in one line
 
 	pkg *types.Package
 }
@@ -54,17 +54,18 @@ func (f Finding) IsWork() bool { return f.Event != wrongException }
 type Exception struct {
 	Place
 	Reason string   `json:"reason"`
-	Events []string `json:"events"` // those it is needed for
-	Sites  int      `json:"sites"`  // how many of them
+	Events []string `json:"events"` // the kinds of event that need the exception
+	Sites  int      `json:"sites"`  // the number of sites that need the exception
 }
 
-// newReport judges a program and reports on the packages in named.
+// newReport analyses all summaries, and reports on the packages whose import paths are in named.
 func newReport(summaries []*summary, named map[string]bool) Report {
 	r := Report{Version: 1, Events: make(map[string]int), Findings: []Finding{}, Exceptions: []Exception{}}
-	p := join(summaries)
-	r.Findings = append(r.Findings, slices.DeleteFunc(p.judge(), func(f Finding) bool { return !named[f.pkg.Path()] })...)
+	p := newProgram(summaries)
+	r.Findings = append(r.Findings,
+		slices.DeleteFunc(p.findUncounted(), func(f Finding) bool { return !named[f.pkg.Path()] })...)
 	for _, u := range p.units {
-		r.Counts += len(u.counts)
+		r.Counts += len(u.counterCalls)
 		for _, s := range u.sites {
 			if named[u.pkg.Path()] && p.isEvent(s) {
 				r.Events[s.event.String()]++
@@ -78,13 +79,13 @@ func newReport(summaries []*summary, named map[string]bool) Report {
 		r.Packages++
 		for _, e := range s.exceptions {
 			r.Exceptions = append(r.Exceptions, *e)
-			wrong := func(when bool, message string) {
-				if when {
+			reportIf := func(isWrong bool, message string) {
+				if isWrong {
 					r.Findings = append(r.Findings, Finding{Place: e.Place, Event: wrongException, Message: message})
 				}
 			}
-			wrong(e.Reason == "", "exception without a reason: say why the event is not counted")
-			wrong(e.Sites == 0, "exception that covers nothing: remove it")
+			reportIf(e.Reason == "", "exception without a reason: say why the event is not counted")
+			reportIf(e.Sites == 0, "exception that covers nothing: remove it")
 		}
 	}
 	slices.SortFunc(r.Findings, func(a, b Finding) int {
@@ -128,13 +129,13 @@ func (r Report) WriteJSON(w io.Writer) error {
 	return enc.Encode(r)
 }
 
-// Summary says how much was found in how much.
+// Summary returns the numbers of findings and packages, as in "2 findings in 5 packages".
 func (r Report) Summary() string {
 	return plural.Of(len(r.Findings), "finding", "findings") + " in " + plural.Of(r.Packages, "package", "packages")
 }
 
-// Scope says in a few lines what was looked for, how much of it there is, and what
-// cannot be seen.
+// Scope describes in a few lines what the analysis looked for, how many events it saw, and what it
+// cannot see.
 func (r Report) Scope() string {
 	return fmt.Sprintf(`Looked for work on messages, counted or not: decodes (%d seen), encodes (%d), hashes (%d), copies of payloads (%d).
 Messages are protobuf types, types called …Message, …Msg, …Envelope or …Packet, and structs with bytes or text
