@@ -129,5 +129,7 @@ type deliveryCompletedCommand struct {
 
 // Run counts the completed messages.
 func (c *deliveryCompletedCommand) Run(ctx context.Context, out *output) error {
-	return c.withQueues(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.CountCompleted(ctx, o) })
+	return c.withQueues(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error {
+		return q.CountCompleted(ctx, o)
+	})
 }

@@ -30,7 +30,8 @@ type deliveryResults struct {
 // readResults is like readRuns, but if the first file is a result of bench inbox or bench sustained, it returns the
 // full deliveryResults instead of a record. It opens each file only once, because a file may be a pipe.
 func readResults(names []string) (verdict.Record, *deliveryResults, error) {
-	files, contents := inputFiles(names), make(map[string][]byte)
+	files := inputFiles(names)
+	contents := make(map[string][]byte)
 	var delivery *deliveryResults
 	for i, file := range files {
 		data, err := textfile.Read(file)
@@ -68,7 +69,8 @@ func inputFiles(names []string) (files []string) {
 			files = append(files, name)
 			continue
 		}
-		result, traces := filepath.Join(name, "bench.json"), trace.Traces(name)
+		result := filepath.Join(name, "bench.json")
+		traces := trace.Traces(name)
 		if _, err := os.Stat(result); err == nil || len(traces) == 0 {
 			traces = []string{result}
 		}

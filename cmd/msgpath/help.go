@@ -12,7 +12,8 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	if parent := ctx.Selected(); parent != nil && parent.DefaultCmd != nil {
 		own := *parent
 		defer func() { *parent = own }()
-		parent.Flags, parent.Positional = slices.Concat(own.Flags, own.DefaultCmd.Flags), own.DefaultCmd.Positional
+		parent.Flags = slices.Concat(own.Flags, own.DefaultCmd.Flags)
+		parent.Positional = own.DefaultCmd.Positional
 	}
 	return kong.DefaultHelpPrinter(options, ctx)
 }

@@ -40,7 +40,9 @@ func (t *traceCommand) settings() (s trace.Settings, err error) {
 			return s, err
 		}
 	}
-	s.Per, s.MinBytes, s.Events = cmp.Or(t.Per, s.Per), cmp.Or(t.MinBytes, s.MinBytes), slices.Concat(t.Event, s.Events)
+	s.Per = cmp.Or(t.Per, s.Per)
+	s.MinBytes = cmp.Or(t.MinBytes, s.MinBytes)
+	s.Events = slices.Concat(t.Event, s.Events)
 	for _, id := range t.Accept {
 		s.Accept = append(s.Accept, trace.Acceptance{Finding: id})
 	}

@@ -86,7 +86,8 @@ func (t *traceReport) Run(all *commands, out *output) error {
 	var records []verdict.Record
 	for _, t := range traces {
 		page.Run.Append(t.record)
-		names, records = append(names, t.name), append(records, t.record)
+		names = append(names, t.name)
+		records = append(records, t.record)
 	}
 	out.code = page.ExitCode()
 	err = errors.Join(
