@@ -7,17 +7,17 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A Loan says how code came by bytes that it does not own. It is the [verdict.AliasUse.Kind].
+// A Loan says how code got bytes that it does not own. It is the [verdict.AliasUse.Kind].
 type Loan string
 
 // The kinds of loans.
 const (
-	LoanUncopied Loan = "uncopied" // the base copied the bytes
-	LoanReused   Loan = "reused"   // the base allocated them for each use
-	LoanString   Loan = "string"   // a string was made of them without a copy
-	LoanPool     Loan = "pool"     // they are from a sync.Pool
-	LoanBufio    Loan = "bufio"    // they are in the buffer of package bufio
-	LoanArgument Loan = "argument" // they are the argument of a method that must not keep it, such as Write
+	LoanUncopied Loan = "uncopied" // the base (the code before the change) copied the bytes
+	LoanReused   Loan = "reused"   // the base allocated the bytes for each use
+	LoanString   Loan = "string"   // a string was made of the bytes without a copy
+	LoanPool     Loan = "pool"     // the bytes are from a sync.Pool
+	LoanBufio    Loan = "bufio"    // the bytes are in a buffer of package bufio
+	LoanArgument Loan = "argument" // the bytes are the argument of a method that must not keep them, such as Write
 )
 
 // LoanOf returns the kind of loan of a use.
@@ -31,14 +31,14 @@ type Ending string
 
 // The endings of loans.
 const (
-	EndPut         Ending = "put"         // they went back to their pool
-	EndAdvanced    Ending = "advanced"    // package bufio has read on
-	EndReturned    Ending = "returned"    // the method that borrowed them has returned
-	EndOverwritten Ending = "overwritten" // a known call has reused their buffer
-	EndChanged     Ending = "changed"     // unknown code has overwritten them
-	EndWritten     Ending = "written"     // another holder has written to them
+	EndPut         Ending = "put"         // the bytes went back to their pool
+	EndAdvanced    Ending = "advanced"    // package bufio has read further
+	EndReturned    Ending = "returned"    // the method that borrowed the bytes has returned
+	EndOverwritten Ending = "overwritten" // a known call has reused the buffer
+	EndChanged     Ending = "changed"     // unknown code has overwritten the bytes
+	EndWritten     Ending = "written"     // another holder has written to the bytes
 
-	// EndShared is no ending: the bytes are valid, and only outlive a call. It is never a fault.
+	// EndShared does not end the loan: the bytes are valid, and only outlive a call. It is never a fault.
 	// [verdict.CopyOutlives] says the same about a removed copy.
 	EndShared Ending = "shared"
 )
@@ -49,24 +49,24 @@ func EndingOf(use verdict.AliasUse) Ending { return Ending(use.After) }
 // IsRelease reports whether the holder has lost the memory, and not only its content.
 func (e Ending) IsRelease() bool { return e == EndPut || e == EndAdvanced || e == EndReturned }
 
-// IsKnownFromPut reports whether the bytes of a use had no loan, so that only the line of their Put is known.
-// Their buffer was empty at Get, or has grown since.
+// IsKnownFromPut reports whether only the line of the Put is known for the pooled bytes of a use. No loan was
+// recorded for such bytes, because their buffer was empty at Get or has grown since.
 func IsKnownFromPut(use verdict.AliasUse) bool {
 	return LoanOf(use) == LoanPool && use.Lent == use.Released
 }
 
-// NewUses returns the uses of invalid bytes that a change has introduced, and apart from them those
-// that the base may have too, in tests that did not run there or only in some runs.
+// NewUses returns the uses of invalid bytes in after that are not in before. The certain ones were introduced by the
+// change. The base may have the doubtful ones too, in tests that did not run there or only in some runs.
 //
-// Bytes that the base copied are new by construction. Any other use is old if the base has one with
-// the same borrower and release. Only the first use of a loan is seen, and in concurrent code that
-// is a matter of chance, so the place of the use must agree only if a changed line is involved.
+// A use of bytes that the base copied is new by construction. Any other use is old if the base has one with the same
+// borrower and release. Only the first use of a loan is seen, and in concurrent code it is a matter of chance which
+// use comes first. So the line of the use must agree only if a changed line is involved.
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
 		isSame := func(old verdict.AliasUse) bool {
-			sameLoan := old.Kind == use.Kind && old.After == use.After && sameLine(old.Lent, use.Lent) && sameLine(old.Released, use.Released)
-			return sameLoan && (!isChanged || sameLine(old.Used, use.Used))
+			sameLoan := old.Kind == use.Kind && old.After == use.After && isSameLine(old.Lent, use.Lent) && isSameLine(old.Released, use.Released)
+			return sameLoan && (!isChanged || isSameLine(old.Used, use.Used))
 		}
 		switch {
 		case EndingOf(use) == EndShared:
@@ -80,30 +80,30 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	return certain, doubtful
 }
 
-// RemovedCopies are the findings about shared bytes, by what the verdict says about them.
+// RemovedCopies groups the findings about shared bytes by what the verdict says about them.
 type RemovedCopies struct {
-	Unsafe    []verdict.AliasCopy // a use of invalid bytes is reported for them
+	Unsafe    []verdict.AliasCopy // copies for which a use of invalid bytes is reported
 	ToReview  []verdict.AliasCopy
-	Accepted  []verdict.AliasCopy // their review, or each of their uses, is accepted
+	Accepted  []verdict.AliasCopy // copies whose review, or each of whose uses, is accepted
 	Contained []verdict.AliasCopy
 	Unshared  []verdict.AliasCopy
 }
 
 // SortCopies puts each removed copy into exactly one group. uses are the certain ones of [NewUses].
 //
-// A copy needs a review unless something else accounts for it. That includes one which is invalid
-// only by a doubtful use, so that no copy passes without a word.
+// A copy needs a review unless it belongs to another group. So does a copy whose only invalid use is doubtful, so
+// that no copy passes unmentioned.
 func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted RemovedCopies) {
 	for _, c := range copies {
-		own := usesOf(c, uses)
+		copyUses := usesOf(c, uses)
 		switch {
-		case slices.ContainsFunc(own, func(use verdict.AliasUse) bool { return use.Accepted == "" }):
+		case slices.ContainsFunc(copyUses, func(use verdict.AliasUse) bool { return use.Accepted == "" }):
 			sorted.Unsafe = append(sorted.Unsafe, c)
-		case len(own) == 0 && c.State == verdict.CopyContained:
+		case len(copyUses) == 0 && c.State == verdict.CopyContained:
 			sorted.Contained = append(sorted.Contained, c)
-		case len(own) == 0 && c.State == verdict.CopyUnshared:
+		case len(copyUses) == 0 && c.State == verdict.CopyUnshared:
 			sorted.Unshared = append(sorted.Unshared, c)
-		case len(own) > 0 || c.Accepted != "":
+		case len(copyUses) > 0 || c.Accepted != "":
 			sorted.Accepted = append(sorted.Accepted, c)
 		default:
 			sorted.ToReview = append(sorted.ToReview, c)
@@ -112,22 +112,23 @@ func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted Rem
 	return sorted
 }
 
-// usesOf returns the uses that blame the line of a removed copy. A copy that is known to be invalid also
-// has those that blame its function, because a call stack may name another line of the same statement.
-func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (own []verdict.AliasUse) {
+// usesOf returns the uses whose Lent or Changed line is the line of the removed copy c. If c is known to be invalid,
+// any line of its function matches, because a call stack may name another line of the same statement.
+func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (found []verdict.AliasUse) {
 	isCopy := func(line verdict.CodeLine) bool {
 		return line.At == c.Line.At || c.State == verdict.CopyInvalid && line.Function != "" && line.Function == c.Line.Function
 	}
 	for _, use := range uses {
 		if isCopy(use.Lent) || use.Changed.At != "" && isCopy(use.Changed) {
-			own = append(own, use)
+			found = append(found, use)
 		}
 	}
-	return own
+	return found
 }
 
-// sameLine survives moved lines, and either an edit of the line or a renamed function. All tests count as one.
-func sameLine(a, b verdict.CodeLine) bool {
+// isSameLine reports whether a and b are the same line in two versions of the code. The line may have moved, and
+// either its text or the name of its function may have changed. Any two lines in test files count as the same.
+func isSameLine(a, b verdict.CodeLine) bool {
 	inTest := func(l verdict.CodeLine) bool { return strings.Contains(l.At, "_test.go:") }
 	return a.Function == b.Function || a.Text != "" && a.Text == b.Text || inTest(a) && inTest(b)
 }

@@ -10,10 +10,11 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// HasExactBytes reports whether both sides of a pair have the bytes of the same messages at each place.
+// HasExactBytes reports whether both sides of p had the same workload and have exact bytes for each call site.
 func (c *Comparison) HasExactBytes(p Pair) bool {
 	lacksBytes := func(f verdict.Fact) bool { return f.Count > 0 && f.Bytes == 0 }
-	isRounded := func(s verdict.Sample) bool { return verdict.IsExact(s.Metric) } // a reader keeps those as samples
+	// A reader stores rounded bytes as samples, under the name of the exact metric.
+	isRounded := func(s verdict.Sample) bool { return verdict.IsExact(s.Metric) }
 	for _, side := range []*verdict.Record{c.Before.Of(p.Series), c.After.Of(p.Series)} {
 		if slices.ContainsFunc(side.Facts, lacksBytes) || slices.ContainsFunc(side.Samples, isRounded) {
 			return false
@@ -38,22 +39,22 @@ func (c *Comparison) OtherWorkload(p Pair) string {
 	return ""
 }
 
-// A workload is what a record says about its messages. A lock has only the whole description, which
-// includes the profile of sizes. The published CSV has only the profile.
-type workload struct{ whole, profile string }
+// A workload is what a record says about its messages. A lock has only the description, which
+// includes the profile of message sizes. The published CSV has only the profile.
+type workload struct{ description, profile string }
 
 func workloadOf(settings map[string]string) workload {
-	return workload{whole: settings["workload"], profile: settings["profile"]}
+	return workload{description: settings["workload"], profile: settings["profile"]}
 }
 
-func (w workload) String() string { return cmp.Or(w.whole, w.profile) }
+func (w workload) String() string { return cmp.Or(w.description, w.profile) }
 
-// contradicts reports whether w excludes what the other says. Case and spaces do not matter.
+// contradicts reports whether w and other cannot describe the same workload. Case and spaces do not matter.
 func (w workload) contradicts(other workload) bool {
 	fold := func(text string) string { return strings.ToLower(strings.ReplaceAll(text, " ", "")) }
 	differ := func(a, b string) bool { return a != "" && b != "" && fold(a) != fold(b) }
-	if w.whole != "" && w.profile == "" && other.whole == "" {
-		return !strings.Contains(fold(w.whole), fold(other.profile))
+	if w.description != "" && w.profile == "" && other.description == "" {
+		return !strings.Contains(fold(w.description), fold(other.profile))
 	}
-	return differ(w.whole, other.whole) || differ(w.profile, other.profile)
+	return differ(w.description, other.description) || differ(w.profile, other.profile)
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Caveats returns what a verdict on the traces of r does not establish.
+// Caveats returns notes on what a verdict on the traces of r does not establish.
 func Caveats(r verdict.Record) (notes []string) {
-	var short, crowded []string
+	var shortRuns, withoutAllocs []string
 	for _, run := range r.Runs {
 		f := format.Format(r.FormatOf(run))
 		if !f.HasSteadyCounts() || run.Unusable != "" {
@@ -25,21 +25,21 @@ func Caveats(r verdict.Record) (notes []string) {
 		if !event.Copy.In(run.Counted) {
 			notes = append(notes, "copies are n/a on the platform or release of Go of "+run.Scenario)
 		}
-		if run.Messages == 0 { // a lock, or an estimate
+		if run.Messages == 0 { // the run is from a lock, or its number of messages is estimated
 			continue
 		}
 		if run.Messages < rule.FewMessages {
-			short = append(short, run.Name())
+			shortRuns = append(shortRuns, run.Name())
 		}
 		if f.HasCosts() && !event.Alloc.In(run.Counted) {
-			crowded = append(crowded, run.Name())
+			withoutAllocs = append(withoutAllocs, run.Name())
 		}
 	}
 	for added := range strings.FieldsSeq(r.Settings[verdict.SettingUnmatched]) {
 		notes = append(notes, "the added event "+added+" names no function of the traced programs, so it counts nothing")
 	}
-	notes = append(notes, about(fmt.Sprintf("with fewer than %d messages, start-up work cannot be told from work on a few of them, so trace a longer run", rule.FewMessages), short)...)
-	notes = append(notes, about("allocations are n/a, because the trace had no room for them or this release of Go is not supported", crowded)...)
+	notes = append(notes, noteWithNames(fmt.Sprintf("with fewer than %d messages, start-up work cannot be told from work on a few of them, so trace a longer run", rule.FewMessages), shortRuns)...)
+	notes = append(notes, noteWithNames("allocations are n/a, because the trace had no room for them or this release of Go is not supported", withoutAllocs)...)
 	if r.HasUnits() {
 		for _, what := range r.Untraced {
 			notes = append(notes, "not traced: "+what)
@@ -48,9 +48,9 @@ func Caveats(r verdict.Record) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// about returns a note with the first names that it applies to, or none if there are no names.
-func about(note string, names []string) []string {
-	const shown = 10
+// noteWithNames returns a slice of one note: note, followed by the first few names. It returns nil if names is empty.
+func noteWithNames(note string, names []string) []string {
+	const maxShown = 10
 	var distinct []string
 	seen := make(map[string]bool) // a series may have several runs
 	for _, name := range names {
@@ -62,8 +62,8 @@ func about(note string, names []string) []string {
 	if len(distinct) == 0 {
 		return nil
 	}
-	if len(distinct) > shown+1 {
-		distinct = append(distinct[:shown], fmt.Sprintf("and %d more", len(distinct)-shown))
+	if len(distinct) > maxShown+1 {
+		distinct = append(distinct[:maxShown], fmt.Sprintf("and %d more", len(distinct)-maxShown))
 	}
 	return []string{note + ": " + strings.Join(distinct, ", ")}
 }

@@ -15,8 +15,8 @@ import (
 const FormatOneHint = "the baseline comes from a trace of format 1, so only what that counted is compared: own code's events of 1 kB or more, " +
 	"and no copies but bytes.Clone. Regenerate it from a new trace with msgpath lock or msgpath gate init"
 
-// AlignFormats makes a trace of format 2 comparable with one of format 1, or with its lock. It
-// reports whether it had to.
+// AlignFormats converts a trace of format 2 or later to format 1 if the other record is a trace of format 1 or its
+// lock. aligned reports whether it converted one.
 func AlignFormats(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	switch {
 	case !before.IsTrace() || !after.IsTrace() || before.HasUnits() == after.HasUnits():
@@ -27,14 +27,14 @@ func AlignFormats(before, after verdict.Record) (_, _ verdict.Record, aligned bo
 	return AsFormatOne(before, after), after, true
 }
 
-// What the recorder of format 1 saw by default.
+// The default limits of the recorder of format 1.
 const (
-	formatOneBytes = 1024
-	formatOneDepth = 14 // frames
+	formatOneMinBytes  = 1024
+	formatOneMaxFrames = 14
 )
 
 // AsFormatOne returns what format 1 would have counted in the runs of r: one run for each
-// program, with all its benchmarks together. old is the record that it is compared with, if any.
+// program, with all its benchmarks together. old is the record with which r is compared, if any.
 func AsFormatOne(r, old verdict.Record) verdict.Record {
 	r, _ = AsFormatThree(Check(r), EverySeries)
 	view := verdict.Record{MeasuredAt: r.MeasuredAt, Environment: r.Environment, Settings: r.Settings}
@@ -69,51 +69,52 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 	return view
 }
 
-// formatOneFacts adds up chains as format 1 did. It took benchmarks with equally many messages
-// for one set of messages, so their counts add up, and kept others apart.
+// formatOneFacts adds up chains as format 1 did. That format treated benchmarks with equally many messages as one set
+// of messages, so their counts add up. Of several such sets, the one with the highest count gives the fact of a place.
 func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.Chain) (facts []verdict.Fact, lines []verdict.Line) {
 	type key struct {
 		verdict.Place
 		messages int
 	}
-	sums, at := make(map[key]verdict.Fact), make(map[verdict.Place][]string)
+	sums, linesAt := make(map[key]verdict.Fact), make(map[verdict.Place][]string)
 	for _, c := range chains {
-		same := slices.DeleteFunc(slices.Clone(runs), func(run verdict.Run) bool { return run.Series != c.Series })
-		k := key{verdict.Place{Series: series, Node: "-", Site: c.Site, Event: c.Event}, same[0].Messages}
-		divisor := float64(len(same) * max(1, same[0].Estimated))
-		sums[k], at[k.Place] = verdict.Fact{Place: k.Place, Run: 1, Count: sums[k].Count + c.Count/divisor, Bytes: sums[k].Bytes + c.Bytes/divisor}, append(at[k.Place], c.Line)
+		seriesRuns := slices.DeleteFunc(slices.Clone(runs), func(run verdict.Run) bool { return run.Series != c.Series })
+		k := key{verdict.Place{Series: series, Node: "-", Site: c.Site, Event: c.Event}, seriesRuns[0].Messages}
+		divisor := float64(len(seriesRuns) * max(1, seriesRuns[0].Estimated))
+		sums[k], linesAt[k.Place] = verdict.Fact{Place: k.Place, Run: 1, Count: sums[k].Count + c.Count/divisor, Bytes: sums[k].Bytes + c.Bytes/divisor}, append(linesAt[k.Place], c.Line)
 	}
-	most := make(map[verdict.Place]verdict.Fact)
+	highest := make(map[verdict.Place]verdict.Fact)
 	for _, f := range sums {
-		if f.Count > most[f.Place].Count {
-			most[f.Place] = f
+		if f.Count > highest[f.Place].Count {
+			highest[f.Place] = f
 		}
 	}
-	for _, place := range slices.SortedFunc(maps.Keys(most), verdict.ComparePlaces) {
-		facts, lines = append(facts, most[place]), append(lines, verdict.Line{Place: place, At: slices.Compact(slices.Sorted(slices.Values(at[place])))})
+	for _, place := range slices.SortedFunc(maps.Keys(highest), verdict.ComparePlaces) {
+		facts, lines = append(facts, highest[place]), append(lines, verdict.Line{Place: place, At: slices.Compact(slices.Sorted(slices.Values(linesAt[place])))})
 	}
 	return facts, lines
 }
 
-// formatOneChains returns the chains that were facts about messages in format 1.
+// formatOneChains returns the chains that format 1 would have counted as work on messages. size is the message size.
 func formatOneChains(chains []verdict.Chain, size float64, old verdict.Record) []verdict.Chain {
-	smallest := float64(formatOneBytes)
-	if size < smallest {
-		smallest = size / 2 // it must have been traced with --min-bytes
+	minBytes := float64(formatOneMinBytes)
+	if size < minBytes {
+		minBytes = size / 2 // such small messages must have been traced with --min-bytes
 	}
 	chains = slices.DeleteFunc(chains, func(c verdict.Chain) bool {
-		return !c.InFormat1 || c.Bytes < smallest*c.Count && !event.Of(c.Event).CountsAtAnySize()
+		return !c.InFormat1 || c.Bytes < minBytes*c.Count && !event.Of(c.Event).CountsAtAnySize()
 	})
-	own := func(c verdict.Chain) bool {
-		return !c.Library && slices.Index(c.Frames, c.Site+" "+c.Line) <= formatOneDepth
+	isOwn := func(c verdict.Chain) bool {
+		return !c.Library && slices.Index(c.Frames, c.Site+" "+c.Line) <= formatOneMaxFrames
 	}
-	locked := func(c verdict.Chain, messages bool) bool {
+	isInOld := func(c verdict.Chain, onMessages bool) bool {
 		return slices.ContainsFunc(old.Facts, func(f verdict.Fact) bool {
-			passes := slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.HasPrefix(frame, f.Site+" ") })
-			return f.Event == c.Event && (f.Path == verdict.Messages) == messages && passes
+			hasSite := slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.HasPrefix(frame, f.Site+" ") })
+			return f.Event == c.Event && (f.Path == verdict.Messages) == onMessages && hasSite
 		})
 	}
-	// Libraries counted only where own code did nothing, and other buffers had series of their own.
-	anyOwn := slices.ContainsFunc(chains, own)
-	return slices.DeleteFunc(chains, func(c verdict.Chain) bool { return !locked(c, true) && (anyOwn && !own(c) || locked(c, false)) })
+	// Format 1 counted libraries only if the program's own code had no event. It gave buffers other than the messages
+	// series of their own.
+	anyOwn := slices.ContainsFunc(chains, isOwn)
+	return slices.DeleteFunc(chains, func(c verdict.Chain) bool { return !isInOld(c, true) && (anyOwn && !isOwn(c) || isInOld(c, false)) })
 }

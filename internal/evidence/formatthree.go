@@ -11,7 +11,7 @@ import (
 const FormatThreeHint = "the baseline comes from a trace of format 3 or earlier, which counted fewer codecs, hashes and signatures, " +
 	"so the others are not compared. Regenerate it from a new trace"
 
-// mixedLockHint is the note for a comparison that cannot leave it out.
+// mixedLockHint is the note for a comparison that cannot leave out what format 4 has added, because it is in a lock.
 const mixedLockHint = "a lock of format 4 may have work that the earlier format on the other side did not count, so give its trace instead"
 
 // predatesFormatFour reports whether f is a trace of format 2 or 3, or the lock of one.
@@ -19,17 +19,17 @@ func predatesFormatFour(f format.Format) bool {
 	return f.Source() == format.Trace2 || f.Source() == format.Trace3
 }
 
-// alignShapes recounts the series of each record that the other has in an earlier format.
-func alignShapes(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
-	was, first := AsFormatThree(before, seriesIn(after, predatesFormatFour))
-	is, second := AsFormatThree(after, seriesIn(before, predatesFormatFour))
-	return was, is, first || second
+// alignFormatThree converts to format 3 the series of each record that the other record has in format 2 or 3.
+func alignFormatThree(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
+	was, beforeChanged := AsFormatThree(before, seriesIn(after, predatesFormatFour))
+	is, afterChanged := AsFormatThree(after, seriesIn(before, predatesFormatFour))
+	return was, is, beforeChanged || afterChanged
 }
 
 // EverySeries selects all series for [AsFormatThree].
 func EverySeries(verdict.Series) bool { return true }
 
-// seriesIn selects the series of r that have a run in a wanted format.
+// seriesIn returns a predicate that selects the series of r that have a run in a wanted format.
 func seriesIn(r verdict.Record, wanted func(format.Format) bool) func(verdict.Series) bool {
 	found := make(map[verdict.Series]bool)
 	for _, run := range r.Runs {
@@ -38,8 +38,8 @@ func seriesIn(r verdict.Record, wanted func(format.Format) bool) func(verdict.Se
 	return func(s verdict.Series) bool { return found[s] }
 }
 
-// AsFormatThree returns r with the figures that format 3 would have given for some series. It reports
-// whether any differ.
+// AsFormatThree returns r with the figures that format 3 would have given for the series that in selects. It reports
+// whether any figures differ.
 func AsFormatThree(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Record, changed bool) {
 	type key struct {
 		verdict.Series

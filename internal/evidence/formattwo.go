@@ -11,16 +11,16 @@ import (
 const FormatTwoHint = "the baseline comes from a trace of format 2, which did not cover segmentio/encoding and sonic, so their events are not compared. " +
 	"Regenerate it from a new trace"
 
-// alignCodecs leaves out of each record the codecs that the other did not cover.
-func alignCodecs(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
+// alignFormatTwo removes the codecs that format 2 did not cover from the series that the other record has in format 2.
+func alignFormatTwo(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	isOld := func(f format.Format) bool { return f.Source() == format.Trace2 }
-	was, first := AsFormatTwo(before, seriesIn(after, isOld))
-	is, second := AsFormatTwo(after, seriesIn(before, isOld))
-	return was, is, first || second
+	was, beforeChanged := AsFormatTwo(before, seriesIn(after, isOld))
+	is, afterChanged := AsFormatTwo(after, seriesIn(before, isOld))
+	return was, is, beforeChanged || afterChanged
 }
 
-// AsFormatTwo returns r without the events of codecs that format 2 did not cover, in some series.
-// It reports whether there were any.
+// AsFormatTwo returns r without the events of codecs that format 2 did not cover, in the series that in selects.
+// It reports whether there were any such events.
 func AsFormatTwo(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Record, changed bool) {
 	type key struct {
 		verdict.Place

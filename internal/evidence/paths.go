@@ -8,28 +8,29 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// BaselinePath reproduces the relay of the published CSV, which has no path column.
+// BaselinePath is the path (variant of the code) that reproduces the relay of the published CSV. That CSV has no
+// path column.
 const BaselinePath = "baseline"
 
-// PathsAligned is the note for a comparison with a foreign [Pair].
+// PathsAligned is the note for a [Pair] whose field Foreign is set.
 const PathsAligned = "rows without a path are compared with path " + BaselinePath
 
-// alignPaths renames the series of before so that rows without a path on one side meet the
-// baseline path on the other. It returns the new names.
+// alignPaths renames the series of before so that a series without a path on one side is paired with
+// [BaselinePath] on the other. It also returns the set of the new names.
 func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Series]bool) {
-	was, is := setOf(before.Series()), setOf(after.Series())
-	names, renamed := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
+	inBefore, inAfter := setOf(before.Series()), setOf(after.Series())
+	newNames, renamed := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
 	counterpart := map[string]string{"": BaselinePath, BaselinePath: ""}
-	for s := range was {
+	for s := range inBefore {
 		path, ok := counterpart[s.Path]
-		if to := (verdict.Series{Scenario: s.Scenario, Path: path}); ok && !is[s] && is[to] && !was[to] {
-			names[s], renamed[to] = to, true
+		if to := (verdict.Series{Scenario: s.Scenario, Path: path}); ok && !inAfter[s] && inAfter[to] && !inBefore[to] {
+			newNames[s], renamed[to] = to, true
 		}
 	}
-	return before.Renamed(names), renamed
+	return before.Renamed(newNames), renamed
 }
 
-// StandsForBaseline reports whether a limit on [BaselinePath] applies to a series, because that is from
+// StandsForBaseline reports whether a limit on [BaselinePath] applies to s, because s is from
 // a CSV without paths. x is the index of a record that [Check] has returned.
 func StandsForBaseline(x *verdict.Index, s verdict.Series) bool {
 	isPathless := s.Path == "" && FormatOf(x.Of(s).Runs[0]) == format.CSV

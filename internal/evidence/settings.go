@@ -9,33 +9,33 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// SettingDiffers reports whether two records have different values of a setting. Between two CSVs, one
-// that only one of them names does not differ, because the CSV of earlier releases had no settings.
+// SettingDiffers reports whether a and b have different values of the setting name. If both are CSVs and only one has
+// the setting, it does not count as different, because the CSV of earlier releases had no settings.
 func SettingDiffers(a, b *verdict.Record, name string) bool {
 	isCSV := func(r *verdict.Record) bool { return len(r.Runs) > 0 && FormatOf(r.Runs[0]) == format.CSV }
 	bothNameIt := a.Settings[name] != "" && b.Settings[name] != ""
 	return a.Settings[name] != b.Settings[name] && (bothNameIt || !isCSV(a) || !isCSV(b))
 }
 
-// TraceChanges returns a clause for each setting by which a trace may miss work that its baseline
-// counted.
-func TraceChanges(was, is map[string]string) (clauses []string) {
-	if name := verdict.SettingMinBytes; was[name] != is[name] {
-		clauses = append(clauses, fmt.Sprintf("min-bytes was %s and is %s, so trace both sides with the same", was[name], is[name]))
+// TraceChanges compares the settings of two traces. It returns a clause for each setting by which the trace after
+// a change may miss work that the trace before it counted.
+func TraceChanges(before, after map[string]string) (clauses []string) {
+	if name := verdict.SettingMinBytes; before[name] != after[name] {
+		clauses = append(clauses, fmt.Sprintf("min-bytes was %s and is %s, so trace both sides with the same", before[name], after[name]))
 	}
-	if dropped := DroppedEvents(was, is); len(dropped) > 0 {
-		clauses = append(clauses, naming("an added event of the baseline is no longer traced", dropped))
+	if dropped := DroppedEvents(before, after); len(dropped) > 0 {
+		clauses = append(clauses, withNames("an added event of the baseline is no longer traced", dropped))
 	}
 	return clauses
 }
 
-// DroppedEvents returns the added events of the first settings that the second lack. An event
+// DroppedEvents returns the events of --event that the settings before have and the settings after lack. An event
 // counts as renamed, and not as dropped, if there are still as many of its kind.
-func DroppedEvents(was, is map[string]string) (dropped []string) {
-	before, after := eventsByKind(was), eventsByKind(is)
-	for kind, events := range before {
-		if len(after[kind]) < len(events) {
-			_, gone := split(events, after[kind])
+func DroppedEvents(before, after map[string]string) (dropped []string) {
+	eventsBefore, eventsAfter := eventsByKind(before), eventsByKind(after)
+	for kind, events := range eventsBefore {
+		if len(eventsAfter[kind]) < len(events) {
+			_, gone := partition(events, eventsAfter[kind])
 			dropped = append(dropped, gone...)
 		}
 	}

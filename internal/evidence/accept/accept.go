@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// A List describes the list accept of a settings file, which new entries must fit. Its zero value is a
-// file without that key.
+// A List describes how a settings file writes the list under its key accept, so that new entries can match. The zero
+// value stands for a file without that key.
 type List struct {
 	Form   Form
-	Indent int // of the dashes of a Block
+	Indent int // number of spaces before the dashes of a Block
 }
 
 // A Form is how a file writes the list.
@@ -18,15 +18,15 @@ type Form int
 
 // Values of a Form.
 const (
-	Absent Form = iota
-	Empty       // the key without entries
-	Block       // entries that begin with a dash
-	Flow        // entries between square brackets
+	Absent Form = iota // the file lacks the key
+	Empty              // the key has no entries
+	Block              // each entry begins with a dash
+	Flow               // the entries stand between square brackets
 )
 
-// Instructions returns a sentence, and the lines of YAML that accept some findings once the user has filled
-// in the reasons. Both are empty if there is no finding. YAML allows a key only once, so the lines have the
-// key only if the file's entries do not stay.
+// Instructions returns a sentence that tells the user what to do, and the lines of YAML that accept the findings ids
+// once the user has filled in the reasons. Both are empty if ids is. YAML allows a key only once, so the lines
+// include the key accept only if the file lacks it or has it without entries.
 func (l List) Instructions(ids ...string) (sentence string, entries []string) {
 	if len(ids) == 0 {
 		return "", nil
@@ -42,7 +42,7 @@ func (l List) Instructions(ids ...string) (sentence string, entries []string) {
 	case Flow:
 		action = "paste this after the [ of accept in msgpath-trace.yaml"
 	}
-	// A reason that was pasted would accept the finding without anybody having given one.
+	// The reasons are left empty. A ready-made reason would accept the finding although nobody has given one.
 	for _, id := range ids {
 		if l.Form == Flow {
 			entries = append(entries, indent+"{finding: "+strconv.Quote(id)+`, reason: ""},`)
@@ -56,7 +56,8 @@ func (l List) Instructions(ids ...string) (sentence string, entries []string) {
 	return "To accept it, " + action + " and give the reason:", entries
 }
 
-// Text returns the instructions for a terminal, or "". Nothing is added to the entries, so that they can be pasted.
+// Text returns the instructions for a terminal, or "" if ids is empty. The entries get no prefix, so that they can
+// be pasted.
 func (l List) Text(ids ...string) string {
 	sentence, entries := l.Instructions(ids...)
 	if sentence == "" {
@@ -65,8 +66,8 @@ func (l List) Text(ids ...string) string {
 	return sentence + "\n" + strings.Join(entries, "\n") + "\n"
 }
 
-// Markdown returns the instructions as an item of a list, or "". The entries are an indented block, which
-// no text can end.
+// Markdown returns the instructions as an item of a list, or "" if ids is empty. The entries are an indented code
+// block, because no text in an entry can end such a block.
 func (l List) Markdown(ids ...string) string {
 	sentence, entries := l.Instructions(ids...)
 	if sentence == "" {

@@ -26,12 +26,12 @@ const (
 type trait int
 
 const (
-	counter trait = 1 << iota // package counters counts it
-	traced                    // msgpath trace counts it
-	cost                      // it is an allocation or a system call, and not work on a message's bytes
+	counter trait = 1 << iota // package counters counts the event
+	traced                    // msgpath trace counts the event
+	cost                      // the event is an allocation or a system call, and not work on a message's bytes
 	batched                   // one event may handle several messages
-	chunked                   // several events may handle one message between them
-	anySize                   // a trace counts it even below --min-bytes
+	chunked                   // one message may be split over several events
+	anySize                   // a trace counts the event even below --min-bytes
 )
 
 // A row describes one kind of event.
@@ -80,7 +80,7 @@ func All() []Kind {
 	return kinds
 }
 
-// Names returns the names of the kinds that keep accepts, in order.
+// Names returns the names of the kinds for which keep returns true, in order.
 func Names(keep func(Kind) bool) []string {
 	var names []string
 	for _, kind := range All() {
@@ -91,7 +91,7 @@ func Names(keep func(Kind) bool) []string {
 	return slices.Clip(names)
 }
 
-// Of returns the kind that has a name, or Unknown.
+// Of returns the kind with the given name, or Unknown.
 func Of(name string) Kind { return byName[name] }
 
 // CountedBy returns the kind whose events a metric such as "hashes/msg" counts, or Unknown.
@@ -103,13 +103,13 @@ func SizedBy(metric string) Kind { return byBytesMetric[metric] }
 // String returns the name of the kind in records and files, such as "id_hash".
 func (k Kind) String() string { return table[k].name }
 
-// In reports whether the kind is among some names.
+// In reports whether names contains the name of the kind.
 func (k Kind) In(names []string) bool { return slices.Contains(names, k.String()) }
 
 // CountMetric returns the metric of the number of events, such as "hashes/msg".
 func (k Kind) CountMetric() string { return table[k].countMetric }
 
-// BytesMetric returns the metric of their bytes, such as "hashed bytes/msg".
+// BytesMetric returns the metric of the events' bytes, such as "hashed bytes/msg".
 func (k Kind) BytesMetric() string { return table[k].bytesMetric }
 
 // Verb returns what a call site does to a message, such as "hashes".
@@ -124,7 +124,7 @@ func (k Kind) IsKnown() bool { return k != Unknown }
 // HasCounter reports whether package counters counts the kind.
 func (k Kind) HasCounter() bool { return k.has(counter) }
 
-// IsTraced reports whether msgpath trace counts the kind. To a trace, a gossip id is a hash.
+// IsTraced reports whether msgpath trace counts the kind. A trace counts the hash for a gossip id as Hash, not IDHash.
 func (k Kind) IsTraced() bool { return k.has(traced) }
 
 // IsCost reports whether the kind is an allocation or a system call. Costs say nothing about the

@@ -15,14 +15,14 @@ const (
 
 // ranking has the outcomes from the best to the worst.
 //
-// An invalid run ranks above a failure, because the failure may be an artifact of that run. A
-// failure ranks above what was not examined, because it holds whatever the rest would have shown.
+// An invalid run ranks above a failure, because the failure may be an artifact of that run. A failure
+// ranks above Unexamined, because the failure stands whatever the unexamined part would have shown.
 var ranking = []int{Passed, Unexamined, Failed, Invalid}
 
 // Compare returns a positive number if a is worse than b, a negative one if it is better, and else 0.
 func Compare(a, b int) int { return cmp.Compare(rank(a), rank(b)) }
 
-// rank puts an exit code that is no outcome above all outcomes, so that it is never hidden.
+// rank returns the index of code in ranking. An exit code that is no outcome ranks worst, so that it is never hidden.
 func rank(code int) int {
 	if i := slices.Index(ranking, code); i >= 0 {
 		return i

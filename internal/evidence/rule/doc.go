@@ -1,19 +1,26 @@
 // Package rule holds every tolerance and noise rule of msgpath's verdicts, as predicates on numbers.
 // Package evidence lists the order in which a verdict applies them.
 //
+// The two sides of a comparison are the runs before and after a change. The steady count of a trace is its count
+// without the dependence on sizes, buffer growth and scheduling: a message that is read in five chunks counts once.
+// The raw count has every event. A cost is an allocation or a system call. Own code is the code of the traced
+// program, as opposed to its libraries. A lock is a file that stores counts as a baseline.
+//
 // There is one file for each kind of figure:
 //
 //   - exact.go: counts and bytes from counters, tables and benchmark lines, and limits on them
 //   - startup.go and steady.go: how the events of a trace become steady figures per message
 //   - work.go and costs.go: when one traced run does more than another
-//   - handwritten.go: the events that a codec inside of a hand-written method displaces
-//   - repeats.go: what repeated traces show that one cannot
-//   - untraced.go: what go test -benchmem confirms or rules out of a trace's allocations
-//   - samples.go: sampled allocations and times
+//   - handwritten.go: hand-written Marshal and Unmarshal methods that gain or lose a call of a codec
+//   - repeats.go: what repeated traces show that a single trace cannot
+//   - recycling.go: pools that stop recycling
+//   - untraced.go: which of a trace's allocations go test -benchmem confirms or rules out
+//   - suites.go: events in the tests of a package
+//   - samples.go and heap.go: sampled allocations and times, and the live heap
 //
 // Each threshold stands beside its predicate, with its reason. Each predicate has one table test,
 // with a case on either side of each threshold. docs/gating.md and docs/check.md state the
-// tolerances, so change them together.
+// tolerances, so change those documents together with the code.
 //
 // Before adding an exception, consider repeats.go: it measures the noise that an exception would
 // have to guess.

@@ -134,7 +134,7 @@ func TestRareBytes(t *testing.T) {
 	numbers{
 		"the same count":    {between(format.GoTest, 0.0001, 0.0001), goTestRounding * size},
 		"another b.N":       {between(format.GoTest, 0.0001, 0.0003), (0.0002 + goTestRounding) * size},
-		"a count that rose": {between(format.GoTest, 0.001, 0.002), negligibleBytes},
+		"a count that rose": {between(format.GoTest, 0.001, 0.002), maxRareEventBytes},
 		"a new event":       {between(format.GoTest, 0, 0.0001), 0},
 		"a fixed number":    {between(format.CSV, 0.0001, 0.0003), 0},
 	}.check(t)

@@ -8,12 +8,12 @@ package rule
 //		return json.Unmarshal(f.body, &f.note) // new
 //	}
 //
-// One run cannot tell that from a method that only delegates. Two runs can: Amount.HandWritten falls as
-// Amount.Delegated rises. Extracting a call of a codec into a new method moves only the second figure, and
-// replacing a method by a codec only the first. The same holds for a hand-written hash that calls another hash.
+// One run cannot tell such a method from one that only delegates. Two runs can: Amount.HandWritten falls as
+// Amount.Delegated rises. Extracting a call of a codec into a new method changes only Delegated, and replacing a
+// method by a codec changes only HandWritten. The same holds for a hand-written hash that calls another hash.
 
-// Displaced returns how many events of hand-written methods in one run have given way to a codec inside
-// of such a method in another.
+// Displaced returns how many events count as hand-written methods in the run from, and as a codec inside such a
+// method in the run to.
 func Displaced(from, to Amount) float64 {
 	displaced := min(from.HandWritten-to.HandWritten, to.Delegated-from.Delegated)
 	if displaced <= countTolerance {
@@ -22,8 +22,9 @@ func Displaced(from, to Amount) float64 {
 	return displaced
 }
 
-// WithDisplaced adds to each run the events that are [Displaced] in it, and reports whether there were any.
-// The methods may have stopped doing work of their own, but nothing shows that. Their bytes are not known.
+// WithDisplaced adds to each run the events of hand-written methods that a codec has [Displaced] in that run, and
+// reports whether there were any. The methods may have stopped doing work of their own, but nothing shows that. It
+// adds no bytes, because those are not known.
 func WithDisplaced(before, after Work) (_, _ Work, changed bool) {
 	events := func(count float64) Amount { return Amount{Count: count, Steady: count, HandWritten: count} }
 	inBefore := Displaced(after.Amount, before.Amount)

@@ -7,11 +7,10 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// SteadyCount returns the steady count of a call stack over a whole run. size is the most bytes that
-// one event takes of one message.
+// SteadyCount returns the steady count of a call stack over a whole run. size is [MessageSize.Largest].
 //
 // A call stack may handle a message in several chunks, or several messages in one batch, and how many
-// depends on sizes and scheduling. Its bytes do not. So the steady count per message is the median of
+// depends on sizes and scheduling. The stack's bytes do not. So the steady count per message is the median of
 // the count, the bytes in message sizes, and 1: ten chunks of one message count once, a batch of ten
 // counts ten times, and a loop that handles the whole message twice counts twice.
 func SteadyCount(kind event.Kind, total Amount, messages, size float64) float64 {
@@ -26,19 +25,19 @@ func SteadyCount(kind event.Kind, total Amount, messages, size float64) float64 
 // A MessageSize is the size of the messages of a traced run.
 type MessageSize struct {
 	Bytes   float64
-	From    string  // as in [Work]
-	Largest float64 // the most bytes that one event takes of one message
+	From    string  // the source of Bytes, as in Work.SizeFrom
+	Largest float64 // the most bytes of one message that a single event handles
 }
 
-// InferSize returns the size of a message. bytes has, for each kind of event, the most bytes that one
-// event takes of one message.
+// InferSize returns the size of a message. bytes has, for each kind of event, the most bytes of one message that a
+// single event handles.
 //
-// The size must not follow a change of the code. So it is not taken from copies unless they are far
-// larger than all other events. Of two kinds of events on about the whole message, it is the smaller.
+// A change of the code must not alter the size. So the size is not taken from copies unless they are far larger than
+// all other events. If two kinds of events handle about the whole message, the size is the smaller of the two.
 func InferSize(bytes map[event.Kind]float64) MessageSize {
 	const (
-		farLarger  = 4
-		aboutWhole = 3 // the factor by which an encoding may exceed its payload
+		minCopyFactor     = 4
+		maxEncodingFactor = 3 // the factor by which an encoding may exceed its payload
 	)
 	sizes := []float64{0, 0}
 	for kind, size := range bytes {
@@ -51,46 +50,45 @@ func InferSize(bytes map[event.Kind]float64) MessageSize {
 	second := sizes[len(sizes)-2]
 	copied := bytes[event.Copy]
 	switch {
-	case copied > farLarger*largest:
+	case copied > minCopyFactor*largest:
 		return MessageSize{Bytes: copied, From: SizeFromCopies, Largest: copied}
-	case second > largest/aboutWhole:
+	case second > largest/maxEncodingFactor:
 		return MessageSize{Bytes: second, Largest: largest}
 	}
 	return MessageSize{Bytes: largest, Largest: largest}
 }
 
-// Declared returns the size that b.SetBytes has declared, unless that is too small to be a message's:
-// SetBytes(1) is a way to print messages per second.
+// Declared returns s with the size bytes that b.SetBytes has declared. It returns s unchanged if bytes is too small
+// for a message, because SetBytes(1) is a way to print messages per second.
 func (s MessageSize) Declared(bytes float64) MessageSize {
-	if bytes < smallestEvent {
+	if bytes < minEventBytes {
 		return s
 	}
 	return MessageSize{Bytes: bytes, From: SizeDeclared, Largest: max(s.Largest, bytes)}
 }
 
 // AccumulatesMessages reports whether the copies by which a buffer grew over a whole run are those of one
-// buffer that keeps all messages. They are start-up work then: they are few and large, and their bytes
+// buffer that keeps all messages. Such copies count as start-up work: they are few and large, and their bytes
 // per message depend on where the run ends. size is as for [SteadyCount].
 func AccumulatesMessages(total Amount, messages, size float64) bool {
-	const slowestGrowth = 1.25 // the factor of append
-	mostSteps := 1 + math.Log(total.Bytes/max(size, smallestEvent))/math.Log(slowestGrowth)
-	areFew := total.Count < messages && total.Count <= mostSteps
+	const minGrowthFactor = 1.25 // the smallest factor by which append grows a slice
+	maxSteps := 1 + math.Log(total.Bytes/max(size, minEventBytes))/math.Log(minGrowthFactor)
+	areFew := total.Count < messages && total.Count <= maxSteps
 	areLarge := total.Bytes > 2*size*total.Count
 	return areFew && areLarge
 }
 
-// IsWholeRate reports whether a line allocates a positive whole number of times per message, apart from
-// the messages in flight. That tells the allocations that every message makes from those that depend
-// on scheduling and garbage collection. Call stacks cannot, because many pools have no function New.
+// IsWholeRate reports whether a line allocates a positive whole number of times per message, apart from the
+// messages in flight. That distinguishes the allocations that every message makes from those that depend on
+// scheduling and garbage collection. Call stacks cannot distinguish them, because many pools have no function New.
 func IsWholeRate(rate float64) bool {
-	const inFlight = 0.045 // below the slack of repeated runs
+	const inFlight = 0.045 // allocations per message; less than ranges.slack
 	return rate > halfEvent && isWhole(rate, inFlight)
 }
 
-// SteadyRate returns how many of a line's allocations per message would be there in any run. A whole
-// number counts in full. Any other number depends on scheduling or on the content. It stands for one
-// per message, or for none if it is well below 1 or the memory may be reused. A ramp joins the two, so
-// that there is no step for noise to cross.
+// SteadyRate returns how many of a line's rate allocations per message would be there in any run. A whole rate
+// counts in full. Any other rate depends on scheduling or on the content. It counts as 1, or as 0 if it is well
+// below 1 or the memory may be reused. A linear ramp leads from 0 to 1, so that there is no step for noise to cross.
 func SteadyRate(rate float64, reused bool) float64 {
 	const (
 		rampStart = 0.75
@@ -107,13 +105,13 @@ func SteadyRate(rate float64, reused bool) float64 {
 }
 
 // SteadyGrowth returns the steady count, over a whole run, of a call stack that grows a slice, a buffer
-// or a map. total.Steady is its share of [SteadyRate].
+// or a map. total.Steady is the stack's share of [SteadyRate].
 //
 // The steps in which a container grows depend on sizes, so they count as one per message or as two. A
-// container that outlives the messages does not grow several times for each, unless it is from a pool.
+// container that outlives the messages does not grow several times for each message, unless it is from a pool.
 func SteadyGrowth(total Amount, messages float64, pooled bool) float64 {
-	const several = 1.5
-	if !pooled && total.Count >= several*messages {
+	const severalSteps = 1.5
+	if !pooled && total.Count >= severalSteps*messages {
 		return min(total.Count, 2*messages)
 	}
 	return min(total.Steady, messages)

@@ -1,7 +1,7 @@
 package rule
 
 // A Suite is how often one event occurs in the repeated runs of a package's tests. Unlike a benchmark, a suite has
-// no unit and may have hundreds of call stacks that vary, so only its totals are compared.
+// no messages to divide by and may have hundreds of call stacks that vary, so only its totals are compared.
 type Suite struct {
 	All     Spread
 	Changed Spread // the part of All whose call stacks pass through a changed function
@@ -15,8 +15,8 @@ func (s Suite) MayDiffer() bool {
 	return !isSame && (s.All.differsInEveryRun() || s.Changed.differsInEveryRun())
 }
 
-// Differs reports whether the runs establish a difference. If onlyChanged is true, it is that of Changed, because
-// the other work merely varies and would hide it.
+// Differs reports whether the runs establish a difference. If onlyChanged is true, the difference is in s.Changed
+// and not in s.All, because s.Other merely varies and would hide it.
 func (s Suite) Differs() (differs, onlyChanged bool) {
 	other := s.Other.rangesOf(ByCount)
 	switch {
@@ -28,8 +28,9 @@ func (s Suite) Differs() (differs, onlyChanged bool) {
 	return s.All.differsInEveryRun(), false
 }
 
-// differsInEveryRun reports whether the counts of the sides are further apart than those of one side, or only one
-// side has any. Once it is false no further run makes it true, so noise usually ends the repeats after one.
+// differsInEveryRun reports whether the gap between the sides' counts is wider than the range of either side, or only
+// one side has any events. Once the result is false no further run makes it true, so with mere noise the caller can
+// usually stop after one repeat.
 func (s Spread) differsInEveryRun() bool {
 	r := s.rangesOf(ByCount)
 	return r.gap() > r.width() || r.gap() > 0 && min(r.before.high, r.after.high) == 0
