@@ -49,7 +49,7 @@ func (t *nodesTarget) startLightPeer(ctx context.Context, trackerIndex int) (l *
 	}
 	format := message.Format{Decoder: message.Aliasing, Limits: base.Relay.Limits}
 	handle := func(_ peer.ID, env *message.Envelope) {
-		number, err := t.batch.Load().identifyUnaltered(env)
+		number, err := t.batch.Load().identifyUnaltered(env, t.topics)
 		if err != nil {
 			l.fail(err)
 			return
@@ -79,9 +79,11 @@ func (t *nodesTarget) startLightPeer(ctx context.Context, trackerIndex int) (l *
 
 	server := t.receiver.AddrInfo()
 	err = l.host.Connect(ctx, server)
-	for topics := range slices.Chunk(t.contentTopics, filter.MaxContentTopics) {
-		if err == nil {
-			err = l.client.Subscribe(ctx, server.ID, PubsubTopic, topics...)
+	for _, topic := range t.topics {
+		for contentTopics := range slices.Chunk(t.contentTopics, filter.MaxContentTopics) {
+			if err == nil {
+				err = l.client.Subscribe(ctx, server.ID, topic, contentTopics...)
+			}
 		}
 	}
 	if err != nil {
@@ -128,7 +130,7 @@ func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
 // identifyUnaltered returns the number of the message in env, or an error if any field that the message hash covers
 // differs from what was published. It compares the fields instead of hashing them, because it runs during the
 // measurement and comparing is faster.
-func (b *batch) identifyUnaltered(env *message.Envelope) (int, error) {
+func (b *batch) identifyUnaltered(env *message.Envelope, topics []string) (int, error) {
 	number, err := b.identify(env)
 	if err != nil {
 		return 0, err
@@ -138,8 +140,9 @@ func (b *batch) identifyUnaltered(env *message.Envelope) (int, error) {
 		return 0, err
 	}
 	want := b.message(number)
-	if env.Topic() != PubsubTopic || !bytes.Equal(m.GetPayload(), want.GetPayload()) || m.GetContentTopic() != want.GetContentTopic() ||
-		m.GetTimestamp() != want.GetTimestamp() || !bytes.Equal(m.GetMeta(), want.GetMeta()) {
+	hasSameTopics := env.Topic() == *topicOf(topics, number) && m.GetContentTopic() == want.GetContentTopic()
+	hasSameBytes := bytes.Equal(m.GetPayload(), want.GetPayload()) && bytes.Equal(m.GetMeta(), want.GetMeta())
+	if !hasSameTopics || !hasSameBytes || m.GetTimestamp() != want.GetTimestamp() {
 		return 0, fmt.Errorf("bench: message %d was altered on its way to a light client", number)
 	}
 	return number, nil

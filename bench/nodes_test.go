@@ -73,6 +73,26 @@ func TestTargetsThatDoNotStart(t *testing.T) {
 	}
 }
 
+func TestSeveralTopics(t *testing.T) {
+	for scenario, newTarget := range map[string]func(NodeOptions) Target{Micro: NewMicro, Macro: NewMacro} {
+		for _, lightPeers := range []int{0, 1} {
+			o := tiny(scenario, "zerocopy")
+			o.Arms = []Arm{{Series: verdict.Series{Scenario: scenario, Path: "topics"}, Target: func(n NodeOptions) Target {
+				n.Topics = 2
+				n.LightPeers = lightPeers
+				return newTarget(n)
+			}}}
+			r, err := Run(t.Context(), o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if reason := r.Runs[0].Unusable; reason != "" {
+				t.Errorf("%s with %d light peers is invalid: %s", scenario, lightPeers, reason)
+			}
+		}
+	}
+}
+
 func TestRawTellsWhyItDidNotStart(t *testing.T) {
 	raw := NewRaw(NodeOptions{Base: node.Options{Relay: relay.Options{ValidateWorkers: -1}}})
 	if err := raw.Start(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "gossipsub") {
@@ -235,7 +255,7 @@ func TestAlteredPushIsFound(t *testing.T) {
 		}
 		return env
 	}
-	if i, err := target.identifyUnaltered(wrap(PubsubTopic, func(*pb.WakuMessage) {})); i != 1 || err != nil {
+	if i, err := target.identifyUnaltered(wrap(PubsubTopic, func(*pb.WakuMessage) {}), []string{PubsubTopic}); i != 1 || err != nil {
 		t.Errorf("unaltered: %d, %v", i, err)
 	}
 	for name, env := range map[string]*message.Envelope{
@@ -247,7 +267,7 @@ func TestAlteredPushIsFound(t *testing.T) {
 		"number":    wrap(PubsubTopic, func(m *pb.WakuMessage) { m.Payload[7] = 9 }),
 		"no number": wrap(PubsubTopic, func(m *pb.WakuMessage) { m.Payload = nil }),
 	} {
-		if _, err := target.identifyUnaltered(env); err == nil {
+		if _, err := target.identifyUnaltered(env, []string{PubsubTopic}); err == nil {
 			t.Errorf("another %s: not found", name)
 		}
 	}
