@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -83,6 +86,22 @@ func TestSustained(t *testing.T) {
 			t.Errorf("the result does not fit its schema: %v", err)
 		}
 	})
+}
+
+func TestPoolWaitsLeaveOutTheSetUp(t *testing.T) {
+	testutil.Slow(t)
+	server := postgresServer{url: postgrestest.Database(t)}
+	load := result.Load{Order: result.RoundRobin, Phases: []result.Phase{{Seconds: 0.1, PerSecond: 100}}}
+	err := withStore(t.Context(), server.open, sustainedConnections, func(db *inboxStore[pgx.Tx]) error {
+		for range 10_000 {
+			db.pool.waitTimes.Record(time.Hour)
+		}
+		_, err := measureLoad(t.Context(), db, Sustained{Seconds: 1, RecoverySeconds: 10}, &load, silent{})
+		return err
+	})
+	if median, measured := load.PoolWaitMs["p50"]; err != nil || !measured || median > result.Milliseconds(time.Minute) {
+		t.Errorf("pool waits %v, error %v; want only the waits of the load", load.PoolWaitMs, err)
+	}
 }
 
 // The pressure of a run is seen if half of the messages that cannot be handled in time waited.

@@ -93,6 +93,13 @@ func (t *timings) Record(d time.Duration) {
 	_ = t.histogram.RecordValue(int64(min(max(d, 0), maxLatency))) // fails only for a value out of range
 }
 
+// reset discards all recorded times.
+func (t *timings) reset() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.histogram.Reset()
+}
+
 // Count returns the number of recorded times. It takes no lock, so it must not run concurrently with Record.
 func (t *timings) Count() int { return int(t.histogram.TotalCount()) }
 
