@@ -26,7 +26,9 @@ func (s Settings) MarkAccepted(findings []verdict.Finding) {
 // format 3, a trace itself has the text of the program's own code. Other lines are read from disk, unless the
 // file is missing or has changed since the program started, in which case its lines may have moved.
 func SourceLines(t *analysis.Trace) map[string]string {
-	wanted, texts, files := make(map[string]bool), make(map[string]string), make(map[string][]string)
+	wanted := make(map[string]bool)
+	texts := make(map[string]string)
+	files := make(map[string][]string)
 	for _, run := range t.Runs {
 		for _, f := range run.Findings {
 			wanted[f.At.Line], wanted[f.Other.Line] = true, true

@@ -22,14 +22,16 @@ func parseGo(args []string) (g goCommand) {
 	takeChdir := func() {
 		n := 0
 		if len(args) > 0 && g.chdir == nil && findFlag(args[:1], "C") != "" {
-			if n = min(2, len(args)); strings.Contains(args[0], "=") {
+			n = min(2, len(args))
+			if strings.Contains(args[0], "=") {
 				n = 1
 			}
 			g.chdir = args[:n]
 		}
 		args = args[n:]
 	}
-	if takeChdir(); len(args) > 0 {
+	takeChdir()
+	if len(args) > 0 {
 		g.name, args = args[0], args[1:]
 	}
 	takeChdir()

@@ -89,7 +89,10 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 // smallOptions returns the options of a short, cheap benchmark run.
 func smallOptions() bench.Options {
 	o := bench.DefaultOptions()
-	o.Messages, o.WarmupMicro, o.WarmupMacro, o.Runs, o.Cold = 20, 2, 2, 1, true
+	o.Messages = 20
+	o.WarmupMicro, o.WarmupMacro = 2, 2
+	o.Runs = 1
+	o.Cold = true
 	o.Profile = bench.Profile{Sizes: []int{1000}, Mix: []int{100}}
 	return o
 }

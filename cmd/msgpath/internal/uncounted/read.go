@@ -92,7 +92,9 @@ func summarize(pkg *packages.Package, root string) *summary {
 		read := func(u *unit, decl ast.Node, outerDecl ast.Node) {
 			u.pkg, u.at = pkg.Types, r.place(decl.Pos())
 			u.exception = cmp.Or(r.exceptionsByLine[u.at.Line], r.exceptionsByLine[r.place(outerDecl.Pos()).Line])
-			r.unit, r.unitSpan, r.payloads = u, span{decl.Pos(), decl.End()}, make(map[types.Object]bool)
+			r.unit = u
+			r.unitSpan = span{decl.Pos(), decl.End()}
+			r.payloads = make(map[types.Object]bool)
 			ast.PreorderStack(decl, nil, r.visit)
 			u.dropUnknownFieldEncodes()
 			s.units = append(s.units, u)
