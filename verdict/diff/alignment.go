@@ -7,10 +7,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// alignment pairs the lines of two sources as a diff of their files does.
+// alignment matches the unchanged lines of two versions of a program's source, as the diff command does.
 type alignment struct {
 	sources     [2]verdict.Source
-	lineNumbers map[string][2]map[int]int // for each file and side, maps a line's number to its number in sources[0]
+	lineNumbers map[string][2]map[int]int // by file; [i] maps line numbers of sources[i] to those of sources[0]
 }
 
 func newAlignment(first, second verdict.Source) alignment {
@@ -18,7 +18,7 @@ func newAlignment(first, second verdict.Source) alignment {
 }
 
 // positionInFirst takes a line of sources[side], such as "a.go:12", and returns its position in sources[0]. It
-// returns "" if the other source lacks the line.
+// returns "" unless both sources have the line.
 func (a alignment) positionInFirst(side int, line string) string {
 	colon := strings.LastIndexByte(line, ':')
 	file := line[:max(colon, 0)]
@@ -61,7 +61,8 @@ func commonLines(a, b []string, pair func(i, j int)) {
 	if int64(len(a)+1)*int64(width) > maxCells {
 		return
 	}
-	longest := make([]uint16, (len(a)+1)*width) // cell (i, j) is the subsequence's length for a[i:] and b[j:]
+	// Cell (i, j) is the length of the longest common subsequence of a[i:] and b[j:].
+	longest := make([]uint16, (len(a)+1)*width)
 	for i := len(a) - 1; i >= 0; i-- {
 		for j := len(b) - 1; j >= 0; j-- {
 			at := i*width + j

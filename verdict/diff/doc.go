@@ -26,8 +26,9 @@
 //   - A series is one benchmark on one variant of the code, and a pair is a series with valid runs on both sides.
 //   - A place is one kind of event, such as a decode, at one call site of one node in one series.
 //   - A cost is an allocation or a system call. The other events are work on the bytes of a message.
-//   - A steady count is a trace's count without its dependence on sizes, buffer growth and scheduling.
-//   - A silent trace has no events other than costs.
+//   - A trace is what msgpath trace records of a running program. A lock is a file with only the counts of a record.
+//   - A steady count is a traced count, corrected so that it does not depend on sizes, buffer growth or scheduling.
+//     For example, a message that is decoded in five chunks counts as one decode. The raw count is the uncorrected one.
 //   - Own code is the code of the traced program's modules, as opposed to its libraries.
 //   - An advisory change is reported but does not affect the exit code.
 package diff

@@ -10,23 +10,24 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A statement is a source line in a function. Lines of the program's own code are identified by their text, because
-// a change shifts their numbers.
+// A statement is a source line in a function. A line of the traced program's own modules is identified by its text,
+// because a change shifts line numbers.
 type statement struct{ function, text string }
 
 // edits maps each statement that a change has added to the statement that it replaces.
 type edits map[statement]statement
 
-// editsOf pairs the statements that a change has removed from a function with those that it has added. Without the
-// pairing, an edited line whose work depends on a race would be left out as noise on one side and counted on the other.
+// editsOf finds the lines that a change has edited, by pairing the statements that it removed from a function with
+// those that it added there. dropNoisyLines then treats both versions as one line. Otherwise, if the work at an edited
+// line depends on a race, it could be left out as noise on one side of the change and counted on the other.
 //
-// It prefers pairs with similar texts, then pairs whose work may be the same, and then pairs whose work varies
-// between runs. So in doubt, an added line with constant work counts as new.
+// It prefers pairs with similar texts, then pairs whose work is not clearly different, and then pairs whose work varies
+// between runs. So if two added lines match a removed one equally well, the one whose work is constant counts as new.
 func editsOf(before, after []tracedRun) edits {
 	sourceBefore := sourceOf(before)
 	sourceAfter := sourceOf(after)
-	// Find the changed lines from the source and not from the call stacks, because a race can also keep an unchanged
-	// line out of all runs of a side.
+	// Find the changed lines by comparing the sources. The call stacks cannot tell, because a race can keep an
+	// unchanged line from appearing in any run before the change, or in any run after it.
 	aligned := newAlignment(sourceBefore, sourceAfter)
 	changedTexts := func(side int, source verdict.Source) map[string]bool {
 		texts := make(map[string]bool)
@@ -53,33 +54,35 @@ func editsOf(before, after []tracedRun) edits {
 	}
 
 	type candidate struct {
-		was, is statement
-		rank    int
+		old, replacement statement
+		rank             int
 	}
 	var candidates []candidate
-	for _, was := range removed {
-		for _, is := range added {
-			if was.function != is.function {
+	for _, old := range removed {
+		for _, replacement := range added {
+			if old.function != replacement.function {
 				continue
 			}
-			both := rule.Spread{Before: spreads[was].Before, After: spreads[is].After}
+			both := rule.Spread{Before: spreads[old].Before, After: spreads[replacement].After}
 			rank := 0
-			for _, likely := range []bool{areSimilar(was.text, is.text), !both.IsClearlyApart(), both.Varies()} {
+			for _, likely := range []bool{
+				areSimilar(old.text, replacement.text), !both.IsClearlyApart(), both.Varies(),
+			} {
 				rank *= 2
 				if likely {
 					rank++
 				}
 			}
-			candidates = append(candidates, candidate{was, is, rank})
+			candidates = append(candidates, candidate{old, replacement, rank})
 		}
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return b.rank - a.rank })
 	edited := make(edits)
 	paired := make(map[statement]bool)
 	for _, c := range candidates {
-		if !paired[c.was] && !paired[c.is] {
-			edited[c.is] = c.was
-			paired[c.was], paired[c.is] = true, true
+		if !paired[c.old] && !paired[c.replacement] {
+			edited[c.replacement] = c.old
+			paired[c.old], paired[c.replacement] = true, true
 		}
 	}
 	return edited
@@ -108,7 +111,7 @@ func areSimilar(a, b string) bool {
 	return 2*(start+end) > max(len(a), len(b))
 }
 
-// ownStatements returns the frames of c that are in the program's own code, from the innermost outwards.
+// ownStatements returns the frames of c that are in the traced program's own modules, from the innermost outwards.
 func ownStatements(c verdict.Chain, source verdict.Source) (route []statement) {
 	for _, frame := range c.Frames {
 		function, at, _ := strings.Cut(frame, " ")
@@ -119,9 +122,9 @@ func ownStatements(c verdict.Chain, source verdict.Source) (route []statement) {
 	return route
 }
 
-// keysOf returns two keys for c: one for its source line, and one for its whole call stack through own code. Edited
-// statements appear as they read before the change, so that both sides get the same keys.
-func (e edits) keysOf(c verdict.Chain, source verdict.Source) []string {
+// lineAndStackKeys returns two keys for c: one for its source line, and one for that line together with all its
+// ownStatements. The keys have the old text of an edited statement, so they are the same before and after the change.
+func (e edits) lineAndStackKeys(c verdict.Chain, source verdict.Source) []string {
 	name := func(s statement) string {
 		s = cmp.Or(e[s], s)
 		return s.function + " " + s.text + "\n"

@@ -9,22 +9,25 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// withoutMovedCopies prepares two runs for explaining a changed steady count of copies. A library's copies have no
-// steady count, so a copy that has only moved from a library into own code, or back, would be named as a cause:
+// withoutMovedCopies removes from two traced runs the copies that have only moved from a library into the program's own
+// code, or back:
 //
 //	buffered.ReadByte()  =>  r.Read(frame) // bufio called r.Read before
 //
-// It returns the runs without such copies, and the measure that shows the remaining change. If no change remains, it
-// returns the runs as they are, so it never alters a verdict.
+// The steady count (the count that is corrected for sizes and scheduling) includes only the copies of own code. Such a
+// move therefore changes it, and would be named as a cause although the same bytes are copied.
+//
+// It also returns the measure that shows the remaining change. If no change remains, it returns the runs as they are.
+// So it affects which lines are named, and never the verdict.
 func withoutMovedCopies(before, after tracedRun, rose bool) (restBefore, restAfter tracedRun, measure rule.Measure) {
 	moved := make(map[string]bool)
-	copiersAfter := copiersOf(after.stacks)
-	for frame, old := range copiersOf(before.stacks) {
-		now := copiersAfter[frame]
+	bytesAfter := copiedBytesByFrame(after.stacks)
+	for frame, old := range copiedBytesByFrame(before.stacks) {
+		now := bytesAfter[frame]
 		hasSameBytes := math.Abs(now.bytes-old.bytes) < 1
 		moved[frame] = hasSameBytes && math.Abs(now.libraryBytes-old.libraryBytes) >= 1
 	}
-	restBefore, restAfter = before.withoutCopiers(moved), after.withoutCopiers(moved)
+	restBefore, restAfter = before.withoutInnermostFrames(moved), after.withoutInnermostFrames(moved)
 	if len(restBefore.stacks.chains) == len(before.stacks.chains) { // nothing has moved
 		return before, after, rule.BySteady
 	}
@@ -38,15 +41,15 @@ func withoutMovedCopies(before, after tracedRun, rose bool) (restBefore, restAft
 	return restBefore, restAfter, measure
 }
 
-// A copier sums the copies that have the same innermost frame, such as a line of bytes.(*Reader).Read. A copy that
-// was really added raises the copier's bytes, and one that only moved does not.
-type copier struct {
+// copiedBytes sums the copies that have the same innermost frame, such as a line of bytes.(*Reader).Read. A new copy
+// raises bytes, whereas a copy that has moved into or out of a library changes only libraryBytes.
+type copiedBytes struct {
 	bytes        float64 // per message
-	libraryBytes float64 // the part of bytes that has no steady count
+	libraryBytes float64 // the part of bytes whose steady count is 0, as for the copies of a library
 }
 
-func copiersOf(s stacks) map[string]copier {
-	all := make(map[string]copier)
+func copiedBytesByFrame(s stacks) map[string]copiedBytes {
+	all := make(map[string]copiedBytes)
 	for _, chain := range s.chains {
 		if len(chain.Frames) == 0 {
 			continue
@@ -61,9 +64,9 @@ func copiersOf(s stacks) map[string]copier {
 	return all
 }
 
-// withoutCopiers returns r without the call stacks whose innermost frame is in frames, and without their steady
-// count. It keeps their bytes in r.work, because tolerances depend on the bytes.
-func (r tracedRun) withoutCopiers(frames map[string]bool) tracedRun {
+// withoutInnermostFrames returns r without the call stacks whose innermost frame is in frames. It subtracts their
+// steady count from r.work, but not their bytes, because the tolerances of rule.Rise depend on the total bytes.
+func (r tracedRun) withoutInnermostFrames(frames map[string]bool) tracedRun {
 	r.stacks.chains = slices.DeleteFunc(slices.Clone(r.stacks.chains), func(chain verdict.Chain) bool {
 		isLeftOut := len(chain.Frames) > 0 && frames[chain.Frames[0]]
 		if isLeftOut {

@@ -24,7 +24,7 @@ type pairedTest struct {
 }
 
 // newPairedTest returns nil unless there are enough pairs of values and all values are positive.
-func newPairedTest(values sides) *pairedTest {
+func newPairedTest(values runValues) *pairedTest {
 	n := len(values.before)
 	if n < rule.MinPairs || n != len(values.after) || min(slices.Min(values.before), slices.Min(values.after)) <= 0 {
 		return nil
@@ -38,11 +38,11 @@ func newPairedTest(values sides) *pairedTest {
 	for i, v := range logs { // winsorize
 		logs[i] = min(max(v, kept[0]), kept[len(kept)-1])
 	}
-	h := float64(len(kept))
+	numKept := float64(len(kept))
 	return &pairedTest{
 		mean:          stats.Mean(kept),
-		standardError: math.Sqrt(stats.Variance(logs) * float64(n-1) / (h * (h - 1))),
-		distribution:  stats.TDist{V: h - 1},
+		standardError: math.Sqrt(stats.Variance(logs) * float64(n-1) / (numKept * (numKept - 1))),
+		distribution:  stats.TDist{V: numKept - 1},
 	}
 }
 

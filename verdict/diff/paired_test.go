@@ -48,7 +48,7 @@ func TestPairsDecideFivePercent(t *testing.T) {
 // Nine pairs are not trimmed. These log ratios have a mean of 1.2444 and a standard deviation of
 // 0.6598, so t is 5.659 with 8 degrees of freedom.
 func TestPairedTestIsStudentsWithoutTrimming(t *testing.T) {
-	var values sides
+	var values runValues
 	for _, d := range []float64{1.2, 2.4, 1.3, 1.3, 0, 1, 1.8, 0.8, 1.4} {
 		values.before = append(values.before, 1)
 		values.after = append(values.after, math.Exp(d))

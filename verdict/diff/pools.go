@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A poolMiss explains allocations that a sync.Pool makes because it is empty. Their source line is in the pool's New
-// function, which the change need not have touched. Here it has only removed a Put:
+// A poolMiss describes allocations that a sync.Pool makes because it is empty. Their source line is in the pool's New
+// function, which the change need not have touched. For example, the change may only have removed a Put:
 //
 //	f := frames.Get()    =>  f := frames.Get()
 //	defer frames.Put(f)
@@ -14,9 +14,11 @@ type poolMiss struct {
 	editedCaller string // the innermost edited function that leads to the Get, if any
 }
 
-// poolMissOf returns nil unless empty pools account for most of a rise in allocations.
+// poolMissOf returns a poolMiss if empty pools account for most of the bytes of rise, a rise in allocations. Otherwise
+// it returns nil.
 func poolMissOf(rise Change, before, after stacks, scope *Scope) *poolMiss {
-	// The change may have shifted line numbers, so subtract all misses before the change, at any line.
+	// Subtract the bytes of all pool misses before the change, whatever their line, because line numbers may have
+	// shifted.
 	missedBytes := 0.0 // per message
 	for _, chain := range before.chains {
 		if slices.ContainsFunc(chain.Frames, isPoolGet) {

@@ -12,16 +12,20 @@ import (
 )
 
 // values returns the value of metric in each run of p.
-func (c *comparison) values(p evidence.Pair, metric string) sides {
-	return sides{c.Before.Values(p.Series, metric, verdict.Where{}), c.After.Values(p.Series, metric, verdict.Where{})}
+func (c *comparison) values(p evidence.Pair, metric string) runValues {
+	return runValues{
+		c.Before.Values(p.Series, metric, verdict.Where{}),
+		c.After.Values(p.Series, metric, verdict.Where{}),
+	}
 }
 
-// compareEffects compares verdict.Effects, an exact metric of the delivery benchmarks for which a change in either
-// direction is worse. It returns the number of series in which the metric is unchanged.
+// compareEffects compares verdict.Effects, the number of database rows that a delivery benchmark committed per message.
+// A change in either direction is a problem, because it means lost or duplicated rows. compareEffects returns the
+// number of series in which the metric is unchanged.
 func (c *comparison) compareEffects() (equal int) {
 	for _, p := range c.Pairs {
 		effects := c.values(p, verdict.Effects)
-		if !effects.known() {
+		if !effects.hasBothSides() {
 			continue
 		}
 		if shift := rule.ShiftOf(effects.before, effects.after, 0); shift.Runs > 0 {
@@ -33,9 +37,10 @@ func (c *comparison) compareEffects() (equal int) {
 	return equal
 }
 
-// unjudgedMetrics names the sampled metrics that are neither in times nor in compared. To each name it adds the
-// metric's largest change for the worse or, if there is none, for the better. It takes no such change from the
-// message-path benchmarks, whose report shows all metrics.
+// unjudgedMetrics names the sampled metrics that were not checked: those that are neither in times nor in compared.
+// Each name is followed by the metric's largest change for the worse or, if there is none, for the better. That change
+// is not taken from series that report a number of messages, such as those of msgpath bench, whose own report shows all
+// metrics.
 func (c *comparison) unjudgedMetrics(times []Time, compared []string) []string {
 	judged := make(map[verdict.Series]string)
 	for _, t := range times {
@@ -45,8 +50,8 @@ func (c *comparison) unjudgedMetrics(times []Time, compared []string) []string {
 	largest := make(map[string]Time)
 	isWorse := func(t Time) bool { return t.After > t.Before != c.After.HigherIsBetter(t.Metric) }
 	for _, p := range c.Pairs {
-		isMessagePath := p.After[0].Messages > 0
-		if isMessagePath && evidence.FormatOf(p.Before[0]).IsLock() {
+		hasMessageCount := p.After[0].Messages > 0
+		if hasMessageCount && evidence.FormatOf(p.Before[0]).IsLock() {
 			continue
 		}
 		for _, metric := range slices.Concat(evidence.Sampled(c.Before, p.Series), evidence.Sampled(c.After, p.Series)) {
@@ -56,7 +61,7 @@ func (c *comparison) unjudgedMetrics(times []Time, compared []string) []string {
 			if texts[metric] == "" {
 				texts[metric] = metric
 			}
-			if v := c.values(p, metric); !isMessagePath && v.known() {
+			if v := c.values(p, metric); !hasMessageCount && v.hasBothSides() {
 				t := Time{Metric: metric, Before: verdict.Median(v.before), After: verdict.Median(v.after)}
 				old, known := largest[metric]
 				if t.Before != t.After &&

@@ -10,10 +10,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A Scope is the code that a change has edited. With it, the notes of a comparison leave out the
-// details of what is the same before and after the change. It never alters a verdict.
+// A Scope is the code that a change has edited. A comparison that has a Scope writes shorter notes, without details
+// about what is the same before and after the change. A Scope never alters a verdict.
 type Scope struct {
-	Functions []string  // as "F", "T.M" or "(*T).M"
+	Functions []string  // the edited functions, written as "F", "T.M" or "(*T).M"
 	Upgrades  []Upgrade // a cause's sentence names the upgrades that are in its call stacks
 }
 
@@ -30,7 +30,8 @@ func (s *Scope) includes(site string) bool {
 	return s == nil || slices.ContainsFunc(s.Functions, func(name string) bool { return strings.HasSuffix(site, "."+name) })
 }
 
-// firstEdited returns the first function in frames that is own code and that the change has edited, or "".
+// firstEdited returns the first function in frames that is in the traced program's own modules and that the change has
+// edited, or "".
 func (s *Scope) firstEdited(frames []string, source verdict.Source) string {
 	if s == nil {
 		return ""
@@ -44,10 +45,12 @@ func (s *Scope) firstEdited(frames []string, source verdict.Source) string {
 	return ""
 }
 
-// reportCaveats adds notes on what the traces of either side do not cover. With a scope, code that is untraced on both
-// sides is only named, without the reason. The benchmarks' own packages are then not even named: their copies and
-// allocations are traced, and the headline says if no decode was counted.
-func (c *comparison) reportCaveats(scope *Scope) {
+// noteTraceLimitations adds notes on what the traces before and after the change do not cover.
+//
+// With a scope, the notes on code that both traces leave out (Record.Untraced) are shorter: they name the code without
+// the reason. If that code is in a benchmark's own packages, it gets no note at all, because its copies and allocations
+// are still traced, and Result.Headline says so if no decode was counted.
+func (c *comparison) noteTraceLimitations(scope *Scope) {
 	before, after := *c.Before.Record, *c.After.Record
 	if scope != nil {
 		for _, what := range after.Untraced {
@@ -102,7 +105,7 @@ func (c *comparison) addUpgrades(causes []Cause, scope *Scope) {
 			isThroughUpgrade := func(chain verdict.Chain) bool { return cause.includesChain(chain) && u.isIn(chain) }
 			if slices.ContainsFunc(chains, isThroughUpgrade) {
 				cause.upgrades = append(cause.upgrades, u)
-				cause.compose()
+				cause.updateSentence()
 			}
 		}
 	}

@@ -32,21 +32,23 @@ func (c *comparison) stacksOf(side *verdict.Index, run verdict.Run, kind event.K
 	return stacks{run.Source, slices.DeleteFunc(slices.Clone(c.chainCache[side][run.Series]), isUnrelated), float64(max(run.Estimated, 1))}
 }
 
-// A step is a frame in the program's own code or, in a stack without own code, the call site.
+// A step is a stack frame in own code, which is the code of the traced program's modules as opposed to its libraries.
+// The call site is a step even if it is in a library.
 type step struct {
 	verdict.Call
 	text       string // source text of the line
-	commonLine string // the line's position on the side with less work; "" if only one side has the line
+	commonLine string // the line's position in the source of the run with less work; "" if only one run has the line
 }
 
-// A route sums the call stacks that pass through the same lines of own code. Its steps go from the call site outwards.
+// A route sums the call stacks that pass through the same lines of own code, in the two runs from before and after the
+// change. Its steps go from the call site outwards.
 type route struct {
 	steps  []step
-	work   [2]rule.Amount // [0] on the side with less work, [1] on the side with more
-	excess float64        // work[1] minus work[0], without the part that offsetRoutes has cancelled
+	work   [2]rule.Amount // [0] is from the run with less work in total, and [1] from the run with more
+	excess float64        // work[1] minus work[0], less the part that cancelMovedWork has cancelled
 }
 
-// key joins the stepKey of the innermost depth steps.
+// key concatenates the results of stepKey for the first depth steps of r.
 func (r *route) key(stepKey func(step) string, depth int) string {
 	var key strings.Builder
 	for _, s := range r.steps[:min(depth, len(r.steps))] {
@@ -55,17 +57,18 @@ func (r *route) key(stepKey func(step) string, depth int) string {
 	return key.String()
 }
 
-// deltaKey returns the difference in work between the sides as a key. It tells an edited line from a new one beside it.
+// deltaKey returns the size of the difference between r.work[0] and r.work[1] as a key. The old and the new version of
+// an edited line have the same key if their work is the same, which tells the edited line from a new line beside it.
 func (r *route) deltaKey() string {
 	return fmt.Sprintf("%.1f %.0f", math.Abs(r.work[1].Count-r.work[0].Count), math.Abs(r.work[1].Bytes-r.work[0].Bytes))
 }
 
-// partsByLine divides a change of delta among the source lines behind it. For a rise those are lines of after, and for
-// a fall lines of before.
+// partsByLine divides delta, the change of an event's total, among the source lines that are responsible for it. For a
+// rise those are lines of after. For a fall they are lines of before, and "new" here and below means removed.
 //
-// It aligns the two sources, and pairs the call stacks that consist of the same lines. Because lines are also edited
-// and moved, it pairs the remaining stacks by a series of ever looser keys. The stacks that still remain are the
-// change, and each is attributed to its innermost new line.
+// It first matches the call stacks of before and after that consist of the same unchanged lines. Lines are also edited
+// and moved, so it then matches the remaining stacks by a series of ever looser keys. The work that is still unmatched
+// is the change, and each stack's part of it is attributed to the stack's innermost new line.
 func partsByLine(before, after stacks, measure rule.Measure, delta float64) (parts []part) {
 	less, more := before, after
 	if delta < 0 {
@@ -91,11 +94,11 @@ func partsByLine(before, after stacks, measure rule.Measure, delta float64) (par
 			groups[keyOf(r)] = append(groups[keyOf(r)], r)
 		}
 		for _, group := range groups {
-			offsetRoutes(group, replacements)
+			cancelMovedWork(group, replacements)
 		}
 	}
 
-	hadWork := make(map[string]bool) // lines that are in a call stack on the side with less work
+	hadWork := make(map[string]bool) // lines that are in a call stack of the run with less work
 	for _, r := range routes {
 		for _, s := range r.steps {
 			hadWork[s.commonLine] = hadWork[s.commonLine] || r.work[0].Count > 0
@@ -124,7 +127,7 @@ func partsByLine(before, after stacks, measure rule.Measure, delta float64) (par
 	return parts
 }
 
-// routesOf adds up the stacks of both sides by their own lines.
+// routesOf groups the call stacks of two runs into routes. less is the run with less work in total.
 func routesOf(less, more stacks, measure rule.Measure) (routes []*route) {
 	aligned := newAlignment(less.source, more.source)
 	known := make(map[string]*route)
@@ -155,9 +158,10 @@ func routesOf(less, more stacks, measure rule.Measure) (routes []*route) {
 	return routes
 }
 
-// offsetRoutes cancels the work that some routes in group lost against the work that others gained, and adds the lines
-// of the gaining routes to replacements. It does nothing if it would have to choose which of several routes is new.
-func offsetRoutes(group []*route, replacements map[string]bool) {
+// cancelMovedWork treats work that some routes in group lost and others gained as moved, and removes it from their
+// excess. It adds the lines of the routes that gained to replacements. It does nothing if several routes gained and
+// together gained clearly more than was lost, because it cannot tell which of them has the new work.
+func cancelMovedWork(group []*route, replacements map[string]bool) {
 	gains, losses := 0.0, 0.0
 	gainers := 0
 	for _, r := range group {
@@ -168,7 +172,7 @@ func offsetRoutes(group []*route, replacements map[string]bool) {
 		}
 	}
 	offset := min(gains, losses)
-	if offset == 0 || gainers > 1 && offset < (1-minShare)*gains {
+	if offset == 0 || gainers > 1 && offset < (1-minMajorShare)*gains {
 		return
 	}
 	for _, r := range group {
@@ -183,9 +187,9 @@ func offsetRoutes(group []*route, replacements map[string]bool) {
 	}
 }
 
-// blamedStep returns the innermost new line of r, preferring one that replaces no old line. If all lines are old, a
-// condition or a loop has changed elsewhere. It then returns the innermost line that is not in hadWork, or else the
-// call site.
+// blamedStep returns the step to which the excess of r is attributed: the innermost new line, preferably one that is
+// not in replacements. If r has no new line, a condition or a loop has changed elsewhere. blamedStep then returns the
+// innermost line that is not in hadWork, or else the call site.
 func (r *route) blamedStep(replacements, hadWork map[string]bool) step {
 	for _, fits := range []func(step) bool{
 		func(s step) bool { return s.commonLine == "" && !replacements[s.Line] },

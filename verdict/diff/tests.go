@@ -13,36 +13,37 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// WithTests adds to Result.Advice a difference in the count of one event that the caller has established in unit tests,
-// and names its source lines. before and after hold the repeated runs of each side. Their chains are those of that
-// event only, and count totals rather than events per message. where describes the tests, such as "the 41 tests of
-// ./wire".
+// WithTests adds a cause to r.Advice for an event, such as a decode, that unit tests do more or less often after the
+// change. The caller must have established that the difference is not noise; WithTests finds its source lines.
+//
+// before and after hold repeated runs of the tests. Their Chains must all be of that one event, and count totals rather
+// than events per message. where describes the tests, such as "the 41 tests of ./wire".
 //
 // WithTests leaves out the lines at which r already shows the difference, and never changes the exit code.
 func WithTests(r Result, where string, before, after verdict.Record) Result {
-	was, is := testTotalOf(before), testTotalOf(after)
-	delta := is.mean - was.mean
+	totalBefore, totalAfter := testTotalOf(before), testTotalOf(after)
+	delta := totalAfter.mean - totalBefore.mean
 	if delta == 0 {
 		return r
 	}
-	more := is
+	higher := totalAfter
 	if delta < 0 {
-		more = was
+		higher = totalBefore
 	}
-	first := more.chains[0]
+	first := higher.chains[0]
 	total := Change{
 		Place:  verdict.Place{Series: first.Series, Node: "-", Site: "-", Event: first.Event},
-		Before: was.mean, After: is.mean, Runs: len(after.Runs), Of: len(after.Runs),
+		Before: totalBefore.mean, After: totalAfter.mean, Runs: len(after.Runs), Of: len(after.Runs),
 	}
 	cause := Cause{Better: delta < 0, Places: []Change{total}, Source: make(map[string]string)}
-	for _, p := range largestParts(partsByLine(was.stacks, is.stacks, rule.ByCount, delta), delta) {
+	for _, p := range largestParts(partsByLine(totalBefore.stacks, totalAfter.stacks, rule.ByCount, delta), delta) {
 		line := p.lines[0]
 		if r.hasChangeAt(total.kind(), line, cause.Better) {
 			continue
 		}
 		cause.Sites = unique(append(cause.Sites, p.site))
 		cause.Lines = append(cause.Lines, line)
-		if text, isOwn := more.source.Texts[line]; isOwn {
+		if text, isOwn := higher.source.Texts[line]; isOwn {
 			cause.Source[line] = text
 		}
 	}
@@ -50,11 +51,12 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 		return r
 	}
 
-	times, now := was.String()+" times", is.String()
-	if was.mean == 1 && !was.varies {
-		times, now = "once", now+" times"
+	beforeText, afterText := totalBefore.String()+" times", totalAfter.String()
+	if totalBefore.mean == 1 && !totalBefore.varies {
+		beforeText, afterText = "once", afterText+" times"
 	}
-	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", cause.subject(), total.kind().Verb(), direction(cause.Better), where, times, now)
+	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now",
+		cause.subject(), total.kind().Verb(), direction(cause.Better), where, beforeText, afterText)
 	r.Advice = append(slices.Clip(r.Advice), cause)
 	r.mentionsDecodes = r.mentionsDecodes || total.kind() == event.Decode
 	r.Verdict = r.Headline()[0].Verdict
@@ -65,7 +67,7 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 type testTotal struct {
 	stacks
 	mean   float64
-	varies bool
+	varies bool // the count differs between the runs
 }
 
 func testTotalOf(r verdict.Record) testTotal {
@@ -92,13 +94,14 @@ func (t testTotal) String() string {
 	return fmt.Sprintf("%.0f", t.mean)
 }
 
-// largestParts returns the largest parts of a change of delta events, as many as account for it.
+// largestParts takes the per-line parts of a count's change by delta, and returns the largest ones. It returns at most
+// maxParts, and leaves out small parts once the larger ones account for nearly all of delta.
 func largestParts(parts []part, delta float64) []part {
 	share := func(p part) float64 { return math.Abs((p.after.Count - p.before.Count) / delta) }
 	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(share(b), share(a)) })
 	explained := 0.0
 	for i, p := range parts {
-		if i == maxParts || explained >= 1-minShare && share(p) < minShare {
+		if i == maxParts || explained >= 1-minMajorShare && share(p) < minMajorShare {
 			return parts[:i]
 		}
 		explained += share(p)
@@ -117,7 +120,7 @@ func (r Result) hasChangeAt(kind event.Kind, line string, better bool) bool {
 	return false
 }
 
-// testStatements returns the differences that only unit tests show.
+// testStatements returns the statements for r.Advice, the differences that only unit tests show.
 func (r Result) testStatements() (rises, falls []Statement) {
 	for i, c := range r.Advice {
 		if c.Better {

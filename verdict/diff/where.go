@@ -9,7 +9,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// describePlaces says where the changes show, such as "on envelope and zerocopy (macro B, micro node)".
+// describePlaces says in which benchmarks, or on which paths (code variants), scenarios and nodes the changes show.
+// An example is "on envelope and zerocopy (macro B, micro node)".
 func describePlaces(places []Change) string {
 	var paths, groups []string
 	nodesByPath := make(map[string][]string) // each entry is a scenario and a node
@@ -75,7 +76,8 @@ func (c *comparison) parentBenchmarkOf(p evidence.Pair) string {
 	return c.nameOf(p, function)
 }
 
-// nameOf names the benchmark at path, which is p.Path or the path of its parent benchmark.
+// nameOf returns the name that the output uses for the benchmark at path, which is p.Path or the path of its parent
+// benchmark. It returns "" if p is not a benchmark.
 func (c *comparison) nameOf(p evidence.Pair, path string) string {
 	if p.After[0].Unit != verdict.UnitIteration {
 		return ""

@@ -12,14 +12,17 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A move is work of one kind that has gone from some call sites of a node to others of the same node.
+// A move is work of one kind, such as decodes, that has moved from some call sites of a node to other call sites of the
+// same node.
 type move struct {
 	total    Change // the sum over the call sites in from and to
 	from, to []Change
 }
 
-// mergeMoves replaces the changes of one event on one node with the change of their total, if some rose, others
-// fell, and neither the total nor its bytes rose. It also returns the number of such totals that did not change.
+// mergeMoves keeps work that has only moved between the call sites of a node from counting as a rise. If an event rose
+// at some call sites and fell at others, and neither their total count nor their total bytes rose, it adds a move to
+// c.moves and drops those changes. If the total fell, it returns that fall in their place. equal is the number of moves
+// whose total did not change.
 func (c *comparison) mergeMoves(p evidence.Pair, changes []Change) (merged []Change, equal int) {
 	byNode := make(map[verdict.Place][]Change)
 	for _, change := range changes {
@@ -42,7 +45,7 @@ func (c *comparison) mergeMoves(p evidence.Pair, changes []Change) (merged []Cha
 			amounts = c.amountsOf(p)
 		}
 		var isOffset bool
-		if m.total, isOffset = c.totalOver(p, node, group, amounts); !isOffset {
+		if m.total, isOffset = c.sumChangedSites(p, node, group, amounts); !isOffset {
 			merged = append(merged, group...)
 			continue
 		}
@@ -51,7 +54,8 @@ func (c *comparison) mergeMoves(p evidence.Pair, changes []Change) (merged []Cha
 		case !m.total.fell():
 			equal++
 		case !slices.ContainsFunc(m.from, func(from Change) bool { return c.goneSites[from.Site] }):
-			// The fall is a saving only if no call site has vanished, because such a site's work may go on uncounted.
+			// The fall is a saving only if no call site has vanished. The code may still do the work of a vanished site
+			// without counting it.
 			merged = append(merged, m.total)
 		}
 	}
@@ -84,11 +88,11 @@ func mergeFormatOneMoves(changes []Change, tolerance float64) (merged []Change) 
 			merged = append(merged, append(rises, falls...)...)
 			continue
 		}
-		prevailing := rises
+		dominant := rises
 		if sum.After < sum.Before {
-			prevailing = falls
+			dominant = falls
 		}
-		for _, c := range prevailing {
+		for _, c := range dominant {
 			sum.lines = append(sum.lines, c.lines...)
 		}
 		slices.Sort(sum.lines)
@@ -100,15 +104,17 @@ func mergeFormatOneMoves(changes []Change, tolerance float64) (merged []Change) 
 	return merged
 }
 
-// totalOver sums the changed sites of a node in each run, and reports whether their falls offset their rises. It
-// leaves out the other sites, because one whose count varies would widen the tolerance. The lines of the total
-// are those of the sites that fell.
-func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Change, at map[verdict.Place]amounts) (total Change, isOffset bool) {
+// sumChangedSites sums the call sites of changes in each run, and reports whether their falls offset their rises. It
+// leaves out the node's unchanged call sites, because one whose count varies would widen the tolerance. total.lines are
+// the lines of the call sites that fell.
+func (c *comparison) sumChangedSites(
+	p evidence.Pair, node verdict.Place, changes []Change, at map[verdict.Place]amounts,
+) (total Change, isOffset bool) {
 	total = Change{Place: node, Of: len(p.After)}
-	counts, bytes := zeroSides(p), zeroSides(p)
+	counts, bytes := zeroRunValues(p), zeroRunValues(p)
 	gainedBytes := 0.0
 	lacksBytes := false
-	added := make(map[verdict.Place]bool) // a site has a second change if its rounded bytes were compared separately
+	added := make(map[verdict.Place]bool) // a site can be in changes twice, for its count and for its rounded bytes
 	for _, change := range changes {
 		if site := at[change.Place]; !added[change.Place] {
 			added[change.Place] = true
@@ -133,7 +139,8 @@ func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Ch
 		return total, false
 	}
 
-	// Base the tolerance on the moved bytes only. The tolerance of a large site would hide the rise of a small one.
+	// Base the tolerance only on the bytes that sites have gained. A tolerance based on all bytes of a large site would
+	// hide the rise of a small one.
 	tolerance, isComparable := c.byteTolerance(p, total.kind(), gainedBytes)
 	if !isComparable {
 		return total, true
@@ -143,14 +150,14 @@ func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Ch
 	total.BytesBefore = shift.Before
 	total.BytesAfter = shift.After
 	total.Runs = max(count.Runs, shift.Runs)
-	// If a site that rose has no bytes, they are unknown and must not count as 0.
+	// If a site that rose reports no bytes, its bytes are unknown. Taking them as 0 would make the total look lower.
 	hasLostBytes := lacksBytes && slices.Max(bytes.before) > 0
 	return total, !hasLostBytes && !bytes.mayHaveRisen(tolerance)
 }
 
-// mayHaveRisen reports whether the maximum or the median of the runs rose by more than tolerance. A rise at a call
-// site is already established, so unlike rule.ShiftOf it allows no extra margin for a baseline that varies.
-func (s sides) mayHaveRisen(tolerance float64) bool {
+// mayHaveRisen reports whether the maximum or the median of the runs rose by more than tolerance. Unlike rule.ShiftOf,
+// it allows no extra margin if the runs before the change vary, because a rise at one call site is already established.
+func (s runValues) mayHaveRisen(tolerance float64) bool {
 	isHigher := func(before, after float64) bool { return rule.Exceeds(after, after-before, tolerance) }
 	return isHigher(slices.Max(s.before), slices.Max(s.after)) || isHigher(verdict.Median(s.before), verdict.Median(s.after))
 }
@@ -161,7 +168,7 @@ func (c *comparison) byteTolerance(p evidence.Pair, kind event.Kind, bytes float
 	if c.HasExactBytes(p) {
 		return p.Sides().CountTolerance(), true
 	}
-	isComparable = c.OtherWorkload(p) == "" && c.values(p, kind.BytesMetric()).known()
+	isComparable = c.OtherWorkload(p) == "" && c.values(p, kind.BytesMetric()).hasBothSides()
 	return p.Sides().ByteTolerance(bytes, 0), isComparable
 }
 
