@@ -21,9 +21,9 @@ func predatesFormatFour(f format.Format) bool {
 
 // alignFormatThree converts to format 3 the series of each record that the other record has in format 2 or 3.
 func alignFormatThree(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
-	was, beforeChanged := AsFormatThree(before, seriesIn(after, predatesFormatFour))
-	is, afterChanged := AsFormatThree(after, seriesIn(before, predatesFormatFour))
-	return was, is, beforeChanged || afterChanged
+	alignedBefore, beforeChanged := AsFormatThree(before, seriesIn(after, predatesFormatFour))
+	alignedAfter, afterChanged := AsFormatThree(after, seriesIn(before, predatesFormatFour))
+	return alignedBefore, alignedAfter, beforeChanged || afterChanged
 }
 
 // EverySeries selects all series for [AsFormatThree].

@@ -14,9 +14,9 @@ const FormatTwoHint = "the baseline comes from a trace of format 2, which did no
 // alignFormatTwo removes the codecs that format 2 did not cover from the series that the other record has in format 2.
 func alignFormatTwo(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	isOld := func(f format.Format) bool { return f.Source() == format.Trace2 }
-	was, beforeChanged := AsFormatTwo(before, seriesIn(after, isOld))
-	is, afterChanged := AsFormatTwo(after, seriesIn(before, isOld))
-	return was, is, beforeChanged || afterChanged
+	alignedBefore, beforeChanged := AsFormatTwo(before, seriesIn(after, isOld))
+	alignedAfter, afterChanged := AsFormatTwo(after, seriesIn(before, isOld))
+	return alignedBefore, alignedAfter, beforeChanged || afterChanged
 }
 
 // AsFormatTwo returns r without the events of codecs that format 2 did not cover, in the series that in selects.

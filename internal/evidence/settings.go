@@ -13,8 +13,8 @@ import (
 // the setting, it does not count as different, because the CSV of earlier releases had no settings.
 func SettingDiffers(a, b *verdict.Record, name string) bool {
 	isCSV := func(r *verdict.Record) bool { return len(r.Runs) > 0 && FormatOf(r.Runs[0]) == format.CSV }
-	bothNameIt := a.Settings[name] != "" && b.Settings[name] != ""
-	return a.Settings[name] != b.Settings[name] && (bothNameIt || !isCSV(a) || !isCSV(b))
+	bothHaveSetting := a.Settings[name] != "" && b.Settings[name] != ""
+	return a.Settings[name] != b.Settings[name] && (bothHaveSetting || !isCSV(a) || !isCSV(b))
 }
 
 // TraceChanges compares the settings of two traces. It returns a clause for each setting by which the trace after

@@ -86,7 +86,7 @@ func IsWholeRate(rate float64) bool {
 	return rate > halfEvent && isWhole(rate, inFlight)
 }
 
-// SteadyRate returns how many of a line's rate allocations per message would be there in any run. A whole rate
+// SteadyRate returns the part of rate, a line's allocations per message, that would be there in any run. A whole rate
 // counts in full. Any other rate depends on scheduling or on the content. It counts as 1, or as 0 if it is well
 // below 1 or the memory may be reused. A linear ramp leads from 0 to 1, so that there is no step for noise to cross.
 func SteadyRate(rate float64, reused bool) float64 {
