@@ -53,7 +53,8 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 		size := 0.0
 		parts := slices.DeleteFunc(slices.Clone(r.Runs), func(part verdict.Run) bool { return part.Scenario != scenario })
 		for _, part := range parts {
-			run.Unusable, run.Messages = cmp.Or(run.Unusable, part.Unusable), max(run.Messages, part.Messages+part.Estimated)
+			run.Unusable = cmp.Or(run.Unusable, part.Unusable)
+			run.Messages = max(run.Messages, part.Messages+part.Estimated)
 			size = max(size, slices.Max(append(r.Values(part.Series, verdict.MessageSize, verdict.Where{}), 0)))
 		}
 		if run.Messages == 0 {
@@ -63,7 +64,8 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 		view.Runs = append(view.Runs, run)
 		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c verdict.Chain) bool { return c.Scenario != scenario || run.Unusable != "" })
 		facts, lines := formatOneFacts(series, parts, formatOneChains(chains, size, old))
-		view.Facts, view.Lines = append(view.Facts, facts...), append(view.Lines, lines...)
+		view.Facts = append(view.Facts, facts...)
+		view.Lines = append(view.Lines, lines...)
 		view.Samples = append(view.Samples, verdict.Sample{Series: series, Metric: verdict.MessageSize, Run: 1, Value: size})
 	}
 	return view
@@ -76,12 +78,16 @@ func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.
 		verdict.Place
 		messages int
 	}
-	sums, linesAt := make(map[key]verdict.Fact), make(map[verdict.Place][]string)
+	sums := make(map[key]verdict.Fact)
+	linesAt := make(map[verdict.Place][]string)
 	for _, c := range chains {
 		seriesRuns := slices.DeleteFunc(slices.Clone(runs), func(run verdict.Run) bool { return run.Series != c.Series })
 		k := key{verdict.Place{Series: series, Node: "-", Site: c.Site, Event: c.Event}, seriesRuns[0].Messages}
 		divisor := float64(len(seriesRuns) * max(1, seriesRuns[0].Estimated))
-		sums[k], linesAt[k.Place] = verdict.Fact{Place: k.Place, Run: 1, Count: sums[k].Count + c.Count/divisor, Bytes: sums[k].Bytes + c.Bytes/divisor}, append(linesAt[k.Place], c.Line)
+		sums[k] = verdict.Fact{
+			Place: k.Place, Run: 1, Count: sums[k].Count + c.Count/divisor, Bytes: sums[k].Bytes + c.Bytes/divisor,
+		}
+		linesAt[k.Place] = append(linesAt[k.Place], c.Line)
 	}
 	highest := make(map[verdict.Place]verdict.Fact)
 	for _, f := range sums {
@@ -90,7 +96,9 @@ func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.
 		}
 	}
 	for _, place := range slices.SortedFunc(maps.Keys(highest), verdict.ComparePlaces) {
-		facts, lines = append(facts, highest[place]), append(lines, verdict.Line{Place: place, At: slices.Compact(slices.Sorted(slices.Values(linesAt[place])))})
+		facts = append(facts, highest[place])
+		at := slices.Compact(slices.Sorted(slices.Values(linesAt[place])))
+		lines = append(lines, verdict.Line{Place: place, At: at})
 	}
 	return facts, lines
 }

@@ -36,13 +36,16 @@ func AsFormatTwo(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Reco
 	if len(dropped) == 0 {
 		return r, false
 	}
-	r.Chains, r.Facts = slices.DeleteFunc(slices.Clone(r.Chains), drop), slices.Clone(r.Facts)
+	r.Chains = slices.DeleteFunc(slices.Clone(r.Chains), drop)
+	r.Facts = slices.Clone(r.Facts)
 	for i := range r.Facts {
 		f := &r.Facts[i]
 		for _, c := range dropped[key{f.Place, f.Run}] {
 			run := r.Runs[slices.IndexFunc(r.Runs, func(run verdict.Run) bool { return run.Series == f.Series && run.Number == f.Run })]
 			n := float64(max(run.Estimated, 1))
-			f.Count, f.Bytes, f.Steady = max(0, f.Count-c.Count/n), max(0, f.Bytes-c.Bytes/n), max(0, f.Steady-c.Steady/n)
+			f.Count = max(0, f.Count-c.Count/n)
+			f.Bytes = max(0, f.Bytes-c.Bytes/n)
+			f.Steady = max(0, f.Steady-c.Steady/n)
 		}
 	}
 	return r, true

@@ -19,12 +19,15 @@ const PathsAligned = "rows without a path are compared with path " + BaselinePat
 // [BaselinePath] on the other. It also returns the set of the new names.
 func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Series]bool) {
 	inBefore, inAfter := setOf(before.Series()), setOf(after.Series())
-	newNames, renamed := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
+	newNames := make(map[verdict.Series]verdict.Series)
+	renamed := make(map[verdict.Series]bool)
 	counterpart := map[string]string{"": BaselinePath, BaselinePath: ""}
 	for s := range inBefore {
 		path, ok := counterpart[s.Path]
-		if to := (verdict.Series{Scenario: s.Scenario, Path: path}); ok && !inAfter[s] && inAfter[to] && !inBefore[to] {
-			newNames[s], renamed[to] = to, true
+		to := verdict.Series{Scenario: s.Scenario, Path: path}
+		if ok && !inAfter[s] && inAfter[to] && !inBefore[to] {
+			newNames[s] = to
+			renamed[to] = true
 		}
 	}
 	return before.Renamed(newNames), renamed

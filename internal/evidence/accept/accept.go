@@ -31,14 +31,17 @@ func (l List) Instructions(ids ...string) (sentence string, entries []string) {
 	if len(ids) == 0 {
 		return "", nil
 	}
-	action, indent := "add this to msgpath-trace.yaml", "  "
+	action := "add this to msgpath-trace.yaml"
+	indent := "  "
 	switch l.Form {
 	case Absent:
 		entries = []string{"accept:"}
 	case Empty:
-		action, entries = "replace the empty accept of msgpath-trace.yaml with this", []string{"accept:"}
+		action = "replace the empty accept of msgpath-trace.yaml with this"
+		entries = []string{"accept:"}
 	case Block:
-		action, indent = "paste this below the entries of accept in msgpath-trace.yaml", strings.Repeat(" ", l.Indent)
+		action = "paste this below the entries of accept in msgpath-trace.yaml"
+		indent = strings.Repeat(" ", l.Indent)
 	case Flow:
 		action = "paste this after the [ of accept in msgpath-trace.yaml"
 	}
