@@ -39,7 +39,7 @@ func TestProgressIsShown(t *testing.T) {
 		var out strings.Builder
 		show := newProgressPrinter(&out)
 		for billed := range 12 {
-			show(books{orders: 12, invoices: billed, invoiced: billed, pending: 12 - billed})
+			show(counts{orders: 12, invoices: billed, billedOrders: billed, pendingMessages: 12 - billed})
 			time.Sleep(time.Second)
 		}
 		const want = "5 of 12 orders are billed, and 7 messages are pending.\n10 of 12 orders are billed, and 2 messages are pending.\n"

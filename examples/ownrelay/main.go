@@ -1,5 +1,6 @@
-// Command ownrelay runs the macro benchmark on a relay of its own, two nodes of stock gossipsub, and prints each
-// node's counts as a sites.csv. Copy this file into your module, and replace the relay with yours:
+// Command ownrelay shows how to run msgpath's macro benchmark on your own relay. The relay here is plain gossipsub on
+// two nodes. The command prints each node's counts in the sites.csv format. Copy this file into your module, and
+// replace the relay with yours:
 //
 //	go run -tags msgpathcounters . > before.csv
 //	go run -tags msgpathcounters . > after.csv # after an edit
@@ -43,7 +44,7 @@ func measure(ctx context.Context, out io.Writer) error {
 	}
 	o := bench.DefaultOptions()
 	o.Messages, o.WarmupMacro, o.Runs = 100, 10, 1 // omit this line for the standard workload
-	o.Window = 8                                   // with more in flight, gossipsub's default queues can drop messages
+	o.Window = 8                                   // with a larger window, gossipsub's default queues can drop messages
 	o.Arms = []bench.Arm{{
 		Series: verdict.Series{Scenario: bench.Macro, Path: "mine"},
 		Target: func(bench.NodeOptions) bench.Target { return new(pair) },
@@ -57,12 +58,14 @@ func measure(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("run %d is invalid: %s", run.Number, run.Unusable)
 		}
 	}
-	// For msgpath report, call verdict.WriteJSON, which also writes times and source lines. The settings in that file
-	// say "hash blake3" and "archive sqlite::memory:" for any relay; they configure only msgpath's own.
+	// To get a file for "msgpath report", call verdict.WriteJSON instead, which also writes times and source lines.
+	// That file lists the settings "hash blake3" and "archive sqlite::memory:" for any relay, but they apply only to
+	// msgpath's own relay.
 	return verdict.WriteSites(out, record)
 }
 
-// Call-site names need a prefix of their own, because importing bench declares msgpath's names, such as relay.publish.
+// Give your call sites a prefix of their own, here "ownrelay". Importing bench already declares msgpath's call sites,
+// such as relay.publish.
 var (
 	sitePublish = counters.NewSite("ownrelay.publish")
 	siteHandle  = counters.NewSite("ownrelay.handle")
@@ -100,7 +103,7 @@ func (n *node) publish(ctx context.Context, m *pb.WakuMessage) error {
 	return n.topic.Publish(ctx, wire)
 }
 
-// handle returns a received message and the hash of its payload.
+// handle decodes a received message, and returns it with the hash of its payload.
 func (n *node) handle(wire []byte) (*pb.WakuMessage, [32]byte, error) {
 	m := new(pb.WakuMessage)
 	if err := proto.Unmarshal(wire, m); err != nil {
@@ -109,7 +112,7 @@ func (n *node) handle(wire []byte) (*pb.WakuMessage, [32]byte, error) {
 	hash := sha256.Sum256(m.Payload)
 	if counters.Enabled {
 		counters.Decode(n.counts, siteHandle, len(wire))
-		counters.Copy(n.counts, siteHandle, len(m.Payload)) // Unmarshal has copied it
+		counters.Copy(n.counts, siteHandle, len(m.Payload)) // Unmarshal has copied the payload
 		counters.Hash(n.counts, siteHandle, len(m.Payload))
 	}
 	return m, hash, nil
@@ -123,16 +126,16 @@ type pair struct {
 	stop      context.CancelFunc
 	receiving sync.WaitGroup
 
-	mu      sync.Mutex // guards losses, and what the members have handled
+	mu      sync.Mutex // guards losses, and the totals and hashes of the members
 	members []*member
 	losses  []string
 }
 
-// A member is a node, and what it has handled.
+// A member is one node of a pair, with a record of the messages that it has handled.
 type member struct {
 	node
-	account verdict.Node
-	hashes  map[int][32]byte // by the number of the message
+	totals  verdict.Node     // name and role of the node, and how many messages it has delivered and rejected
+	hashes  map[int][32]byte // payload hash of each handled message, by message number
 	grafted atomic.Bool      // set once the node's gossipsub mesh has a peer
 }
 
@@ -151,7 +154,7 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 	// ctx ends when Start returns, so the nodes get a context that Close ends.
 	runCtx, stop := context.WithCancel(context.Background())
 	p.stop = stop
-	for _, account := range []verdict.Node{
+	for _, nameAndRole := range []verdict.Node{
 		{Name: "A", Role: verdict.RolePublisher},
 		{Name: "B", Role: verdict.RoleReceiver},
 	} {
@@ -159,7 +162,7 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 		if err != nil {
 			return err
 		}
-		m := &member{node: node{counts: counters.New(), host: h}, account: account, hashes: make(map[int][32]byte)}
+		m := &member{node: node{counts: counters.New(), host: h}, totals: nameAndRole, hashes: make(map[int][32]byte)}
 		p.members = append(p.members, m)
 		if err := m.join(runCtx, pubsub.WithEventTracer(m)); err != nil {
 			return err
@@ -200,31 +203,32 @@ func (p *pair) receive(ctx context.Context, m *member) {
 		}
 		message, hash, err := m.handle(received.Data)
 		if err == nil {
-			err = p.record(m, message, hash)
+			err = p.markHandled(m, message, hash)
 		}
 		if err != nil {
 			p.mu.Lock()
-			m.account.Rejected++
-			p.losses = append(p.losses, fmt.Sprintf("node %s: %v", m.account.Name, err))
+			m.totals.Rejected++
+			p.losses = append(p.losses, fmt.Sprintf("node %s: %v", m.totals.Name, err))
 			p.mu.Unlock()
 		}
 	}
 }
 
-// record notes that m has handled a message, and reports the delivery once both members have. That way Options.Window
-// also limits the queue of A's own subscription, and the Nodes method has nothing to wait for.
-func (p *pair) record(m *member, message *pb.WakuMessage, hash [32]byte) error {
-	number, ok := p.numbers.Of(message) // needs the timestamp too, so the relay must carry it
+// markHandled records that m has handled a message. It reports the delivery to bench only once both members have
+// handled the message. As a result, bench.Options.Window also limits how many messages wait in A's own subscription,
+// and the Nodes method has nothing to wait for.
+func (p *pair) markHandled(m *member, message *pb.WakuMessage, hash [32]byte) error {
+	number, ok := p.numbers.Of(message) // Of also reads the timestamp, so your relay must preserve it
 	if !ok {
 		return errors.New("a message arrived that was not published")
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, again := m.hashes[number]; again {
+	if _, seen := m.hashes[number]; seen {
 		return fmt.Errorf("message %d arrived twice", number)
 	}
 	m.hashes[number] = hash
-	m.account.Delivered++
+	m.totals.Delivered++
 	for _, other := range p.members {
 		if _, handled := other.hashes[number]; !handled {
 			return nil
@@ -248,9 +252,10 @@ func (p *pair) Nodes(context.Context) ([]bench.Account, error) {
 	defer p.mu.Unlock()
 	var accounts []bench.Account
 	for _, m := range p.members {
-		account := bench.Account{Node: m.account}
+		account := bench.Account{Node: m.totals}
 		if counters.Enabled {
-			// Sites must not be nil, which would mean that the node has no counters and excuse its missing counts.
+			// Keep Sites non-nil even if nothing was counted, so that bench rejects such a run. A nil Sites would tell
+			// bench that the node has no counters, and bench would accept the missing counts.
 			account.Sites = append([]counters.SiteCounts{}, counters.Load(m.counts)...)
 			account.Lines = counters.Lines(m.counts)
 		}
@@ -272,7 +277,7 @@ func (p *pair) Verify(context.Context) (sharedRead int, err error) {
 		want := sha256.Sum256(published.Payload) //msgpath:uncounted verifies, after the run
 		for _, m := range p.members {
 			if m.hashes[number] != want {
-				return 0, fmt.Errorf("node %s has lost or altered message %d", m.account.Name, number)
+				return 0, fmt.Errorf("node %s has lost or altered message %d", m.totals.Name, number)
 			}
 		}
 	}

@@ -19,17 +19,18 @@ import (
 
 // answer is the top section of the page: the verdict, what caused it, and what passed.
 type answer struct {
-	// The heading: Word is its text, Sign the symbol before it, and Class its CSS class (pass, fail or open).
+	// Word is the text of the heading, such as "A limit failed", and Sign is the symbol before it. Class is the CSS
+	// class: "pass", "fail", or "open" for anything else.
 	Class, Sign, Word string
 
 	Lead     string    // summary of the figures; set only if there are no Causes and no Failures
 	Work     []finding // redundant work that a trace found
-	Causes   []finding // changes for the worse and, if nothing failed, changes for the better
+	Causes   []finding // what got worse in the comparison and, if nothing failed, what got better
 	Failures []finding
-	Compared []finding // statements of diff.Result.Headline that are in no other list
+	Compared []finding // remaining statements of diff.Result.Headline, such as "Same: ..."
 	Notes    []finding
-	Passed   string // such as "3 limits pass"; "" if none does
-	Limits   grid   // the limits that pass
+	Passed   string // such as "3 limits pass"; "" if no limit of the budget passes
+	Limits   grid   // table of the limits that pass
 
 	causeIndexByLine map[string]int // index in Causes, by source line
 }
@@ -40,8 +41,8 @@ type finding struct {
 	Lines []string
 }
 
-// ExitCode returns the exit code of the worst verdict on the page, and verdict.ExitOK where nothing
-// was to be judged.
+// ExitCode returns the exit code of the worst verdict on the page. It returns verdict.ExitOK if the page has no
+// verdict.
 func (p Page) ExitCode() int {
 	var outcomes []int
 	if p.hasInvalidRun() {
@@ -73,13 +74,13 @@ func (p Page) comparesWithLock() bool {
 	return p.Before != nil && len(p.Before.Runs) > 0 && format.Format(p.Before.FormatOf(p.Before.Runs[0])).IsLock()
 }
 
-// leavesTimeUnjudged reports whether Before and Run both measured a time on which the comparison has no verdict.
+// leavesTimeUnjudged reports whether the comparison gave no verdict on some time that both Before and Run measured.
 func (p Page) leavesTimeUnjudged() bool {
 	return p.Diff != nil && slices.ContainsFunc(p.Diff.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged })
 }
 
-// failsOnlyFor reports whether the comparison fails for problems of the given kinds, and not for a count that rose
-// or for any other problem.
+// failsOnlyFor reports whether the comparison failed, and only because of problems of the given kinds. It returns false
+// if a count got worse, or if a problem of another kind also failed the comparison.
 func (p Page) failsOnlyFor(kinds ...outcome.Problem) bool {
 	if p.Diff == nil || slices.ContainsFunc(p.Diff.Causes, func(c diff.Cause) bool { return !c.Better }) {
 		return false
@@ -108,7 +109,7 @@ func newAnswer(p Page) answer {
 	if p.Gate != nil {
 		a.addLimits(p)
 	}
-	a.addGoals(p)
+	a.addCriteriaAndRatios(p)
 	if len(a.Causes)+len(a.Failures) == 0 {
 		a.Causes = append(rises, better...)
 	} else {
@@ -122,7 +123,8 @@ func newAnswer(p Page) answer {
 	return a
 }
 
-// addInvalidRuns adds the invalid runs to Failures, unless p has a comparison or a budget check, which lists them.
+// addInvalidRuns adds the invalid runs to Failures. It adds nothing if p has a comparison or a budget check, because
+// their results already list the invalid runs.
 func (a *answer) addInvalidRuns(p Page) {
 	var invalid []string
 	for _, run := range p.Run.Runs {
@@ -135,8 +137,9 @@ func (a *answer) addInvalidRuns(p Page) {
 	}
 }
 
-// addComparison adds the statements and notes of a comparison. It does not add improvements, or rises that do not fail
-// the comparison, but returns them, because the list in which they belong depends on whether anything has failed.
+// addComparison adds the statements and notes of a comparison to a. Two kinds of statement are returned instead:
+// improvements (better), and increases that do not fail the comparison (rises). The caller adds those last, because
+// their place on the page depends on whether anything has failed.
 func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 	for _, s := range r.Headline() {
 		f := finding{Text: s.Sentence}
@@ -167,11 +170,11 @@ func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 // addLimits adds the results of the budget check. If a limit fails at a source line that is already in Causes, the
 // limit is listed under that cause, so that one cause has one entry.
 func (a *answer) addLimits(p Page) {
-	shown := *p.Gate
+	gateReport := *p.Gate
 	if p.Diff != nil && p.Diff.Exit == verdict.ExitUnusable {
-		shown.Unusable = nil // the comparison has listed the invalid runs
+		gateReport.Unusable = nil // the comparison has listed the invalid runs
 	}
-	for _, e := range shown.Entries() {
+	for _, e := range gateReport.Entries() {
 		if e.Status == gate.Warning || e.Status == gate.Skipped {
 			a.Notes = append(a.Notes, finding{Text: string(e.Status) + ": " + e.Title, Lines: e.Lines})
 			continue
@@ -187,20 +190,20 @@ func (a *answer) addLimits(p Page) {
 		a.Notes = append(a.Notes, finding{Text: note})
 	}
 	a.Limits = grid{Caption: "One row for each figure that a passing limit covers", Head: []string{"limit", "figure", "value", "allowed"}}
-	limits := make(map[string]bool)
+	passingLimits := make(map[string]bool)
 	for _, r := range p.Gate.Results {
 		if r.Status == gate.Holds {
-			limits[fmt.Sprint(r.File, r.Line)] = true
+			passingLimits[fmt.Sprint(r.File, r.Line)] = true
 			a.Limits.Rows = append(a.Limits.Rows, []string{r.Limit, r.Figure(), verdict.FormatValue(r.Metric, *r.Value), r.Allowed})
 		}
 	}
-	if len(limits) > 0 {
-		a.Passed = plural.Of(len(limits), "limit passes", "limits pass")
+	if len(passingLimits) > 0 {
+		a.Passed = plural.Of(len(passingLimits), "limit passes", "limits pass")
 	}
 }
 
-// addGoals adds the acceptance criteria and the ratios that do not pass.
-func (a *answer) addGoals(p Page) {
+// addCriteriaAndRatios adds the acceptance criteria and the ratios that do not pass.
+func (a *answer) addCriteriaAndRatios(p Page) {
 	for _, c := range p.Run.Acceptance {
 		f := finding{Text: c.Outcome + ": " + c.Name, Lines: []string{c.Evidence}}
 		if c.Outcome == verdict.CriterionWarn || c.Outcome == verdict.CriterionFail {
@@ -222,10 +225,11 @@ func (a *answer) addGoals(p Page) {
 	}
 }
 
-// setHeading names the worst outcome on the page.
+// setHeading sets a.Class, a.Sign and a.Word to describe the worst outcome on the page. isCostlier means that the
+// comparison found an increase that does not fail it, and isBetter that it found an improvement.
 func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	than, as := "than before", "as before"
-	if p.comparesWithLock() { // also on a first run, where there is no "before"
+	if p.comparesWithLock() { // avoid "before": on a first run there is a lock file, but no earlier run
 		than, as = "than the lock file", "as the lock file"
 	}
 	a.Class, a.Sign, a.Word = "open", "", "What a message costs"
@@ -272,16 +276,16 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 // unexaminedParts names the parts of a page that have the exit code verdict.ExitUnexamined.
 func (p Page) unexaminedParts() string {
 	var parts, numbers []string
-	requirement := ""
+	criterionName := ""
 	for i, c := range p.Run.Acceptance {
 		if c.ExitCode() == verdict.ExitUnexamined {
 			numbers = append(numbers, strconv.Itoa(i+1))
-			requirement = c.Name
+			criterionName = c.Name
 		}
 	}
 	switch {
 	case len(numbers) == 1:
-		parts = append(parts, fmt.Sprintf("criterion %s, “%s”", numbers[0], requirement))
+		parts = append(parts, fmt.Sprintf("criterion %s, “%s”", numbers[0], criterionName))
 	case len(numbers) > 1:
 		parts = append(parts, "criteria "+strings.Join(numbers, ", "))
 	}
@@ -299,13 +303,13 @@ func (p Page) unexaminedParts() string {
 
 // redundantWork lists the findings of a trace, grouped by reason.
 func redundantWork(run *verdict.Record) (all []finding) {
-	byReason := make(map[string]int)
+	indexByReason := make(map[string]int)
 	for _, f := range run.Findings {
-		i, ok := byReason[f.Reason()]
+		i, ok := indexByReason[f.Reason()]
 		if !ok {
 			i = len(all)
 			all = append(all, finding{Text: f.Reason()})
-			byReason[f.Reason()] = i
+			indexByReason[f.Reason()] = i
 		}
 		line := fmt.Sprintf("%s: %s and %s for each message", f.At, verdict.FormatValue("bytes", f.Bytes), verdict.FormatValue(verdict.CPUTime, f.Seconds))
 		if often := f.Often(); often != "" {
@@ -316,9 +320,10 @@ func redundantWork(run *verdict.Record) (all []finding) {
 	return all
 }
 
-// leadText returns the text of answer.Lead. For a trace that is its headlines, and for a mesh the cost of duplicates.
-// Otherwise it says how often a message is decoded and hashed on the path that does so most, and on the path of the
-// same scenario that does so least. It is "" if nothing was counted.
+// leadText returns the text of answer.Lead. For a trace, the text joins the trace's headlines. For a mesh, it gives
+// the CPU time spent on duplicate messages. Otherwise it says how often a message is decoded and hashed on two paths:
+// the path with the most decodes and hashes, and the path of the same scenario with the fewest. It returns "" if
+// nothing was counted.
 func leadText(run *verdict.Index) string {
 	if run.IsTrace() {
 		var headlines []string
@@ -330,7 +335,7 @@ func leadText(run *verdict.Index) string {
 		return strings.Join(slices.Compact(headlines), " ")
 	}
 	if s := newMeshSplit(run); s != nil {
-		return s.lead()
+		return s.leadText()
 	}
 	type work struct {
 		verdict.Series

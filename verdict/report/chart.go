@@ -19,6 +19,7 @@ type chart struct {
 	Stacks []stack
 }
 
+// stack is the stacked bar of one path or, on a page about traces, of one trace.
 type stack struct {
 	Path     string
 	Total    string // "6", or "n/a" where the event was not counted
@@ -30,15 +31,16 @@ type stack struct {
 // PathParts splits Path after each "+", where the label of a narrow stack may wrap.
 func (s stack) PathParts() []string { return strings.SplitAfter(s.Path, "+") }
 
+// segment is the part of a stack that belongs to one call site of one node.
 type segment struct {
-	Node, Site string
-	Number     int // index of the node in its run
-	Count      float64
-	Status     string // added, removed, or "" for unchanged
-	amount     string // amount for the label, such as "×2" or "4.00 kB"; set if Count has been scaled to a height
+	Node, Site  string  // "-" if not known
+	Number      int     // index of the node in the legend; selects the color
+	Count       float64 // height of the segment: events per message, unless newTracedChart has scaled it
+	Status      string  // added or removed since Page.Before; "" if unchanged
+	amountLabel string  // unscaled amount, such as "×2" or "4.00 kB"; if "", Label shows Count
 }
 
-// Color returns which color of the style sheet the segment has.
+// Color returns n for the segment's CSS class, node<n>. The third and all later nodes share one color.
 func (s segment) Color() int { return min(s.Number, 2) }
 
 // Values of segment.Status.
@@ -56,7 +58,7 @@ func (s segment) Label() string {
 	if s.Node != "node" && s.Node != "-" {
 		text = s.Node + " " + text
 	}
-	if amount := cmp.Or(s.amount, "×"+formatCount(s.Count)); amount != "×1" {
+	if amount := cmp.Or(s.amountLabel, "×"+formatCount(s.Count)); amount != "×1" {
 		text += " " + amount
 	}
 	return map[string]string{added: "+ ", removed: "− "}[s.Status] + text
@@ -69,8 +71,8 @@ func newChart(run, before *verdict.Index, group []verdict.Series, title string) 
 	c := chart{Title: title, Most: 1}
 	for _, series := range group {
 		s := stack{Path: series.Label(), Total: notAvailable}
-		current, nodes, known := countsOf(run, series, metric, verdict.Where{})
-		previous, _, knownBefore := countsOf(before, series, metric, verdict.Where{})
+		current, nodes, known := countsByPlace(run, series, metric, verdict.Where{})
+		previous, _, knownBefore := countsByPlace(before, series, metric, verdict.Where{})
 		if !known || !knownBefore {
 			previous = current
 		}
@@ -102,14 +104,14 @@ func newChart(run, before *verdict.Index, group []verdict.Series, title string) 
 	return c
 }
 
-// countsOf breaks a count metric, such as decodes/msg, down by place, and also returns the names of the nodes. Both
-// come from the run with the highest total, so that a single run that does more work shows in the report. known is
-// false if r is nil or no valid run counted such events.
-func countsOf(r *verdict.Index, series verdict.Series, metric string, where verdict.Where) (worst map[verdict.Place]float64, nodes []string, known bool) {
+// countsByPlace breaks a count metric, such as decodes/msg, down by node and call site, and also returns the names of
+// the nodes. It uses the run of series with the highest total, so that extra work shows in the report even if only one
+// run did it. known is false if r is nil or no valid run counted such events.
+func countsByPlace(r *verdict.Index, series verdict.Series, metric string, where verdict.Where) (highest map[verdict.Place]float64, nodes []string, known bool) {
 	if r == nil {
 		return nil, nil, false
 	}
-	most := -1.0
+	highestSum := -1.0
 	for _, run := range r.RunsOf(series) {
 		facts, known := r.FactsBehind(run, metric, where)
 		if !known {
@@ -120,16 +122,16 @@ func countsOf(r *verdict.Index, series verdict.Series, metric string, where verd
 			counts[f.Place] += f.Count
 			sum += f.Count
 		}
-		if sum > most {
-			worst = counts
-			most = sum
+		if sum > highestSum {
+			highest = counts
+			highestSum = sum
 			nodes = nil
 			for _, n := range run.Nodes {
 				nodes = append(nodes, n.Name)
 			}
 		}
 	}
-	return worst, nodes, worst != nil
+	return highest, nodes, highest != nil
 }
 
 // formatCount formats v like a count per message.

@@ -14,28 +14,29 @@ import (
 
 const notAvailable = "n/a"
 
-// cost is the bar chart of one metric of a scenario. It has a bar for each path, followed by the path's bar in
-// Page.Before if there is one.
-type cost struct {
-	Metric, Hint string
+// costChart is a bar chart of one metric, such as CPU time, in one scenario. It has a bar for each path, followed by
+// the path's bar in Page.Before if there is one.
+type costChart struct {
+	Metric, Hint string // Hint helps to read the chart, such as "lower is better"
 	Bars         []bar
 }
 
 // bar shows the median (Mid) of a path's runs and their range (Low to High). After scaleToPercent, these three are
 // percentages of the largest High in the chart.
 type bar struct {
-	Name           string // "before" for a bar of Page.Before
-	Light          bool   // the bar is drawn light, because it is what the preceding bar is compared with
-	Text, Range    string
+	Name           string // label of the bar; "before" for a bar of Page.Before
+	Light          bool   // drawn in a light color, as the reference for the preceding bar
+	Text, Range    string // the median and the range as text
 	Low, Mid, High float64
 }
 
-// costMetrics are drawn where a scenario has them. A Go benchmark has metrics of its own.
+// costMetrics get a chart in each scenario that has measured them. newCostCharts adds the metrics of Go benchmarks,
+// such as ns/op.
 var costMetrics = []string{verdict.CPUTime, verdict.Rate, verdict.Allocated, verdict.PeakHeap}
 
-// newCosts returns a chart for each cost metric of the series in group. If before is not nil, its bars follow those of
-// run, series by series.
-func newCosts(run, before *verdict.Index, group []verdict.Series) (costs []cost) {
+// newCostCharts returns a chart for each cost metric of the series in group. If before is not nil, each bar of run is
+// followed by the bar of the same series in before.
+func newCostCharts(run, before *verdict.Index, group []verdict.Series) (costs []costChart) {
 	var metrics []string
 	seriesByMetric := make(map[string][]verdict.Series)
 	for _, series := range group {
@@ -51,7 +52,7 @@ func newCosts(run, before *verdict.Index, group []verdict.Series) (costs []cost)
 		}
 	}
 	for _, metric := range distinct(metrics) {
-		c := cost{Metric: metric, Hint: "lower is better"}
+		c := costChart{Metric: metric, Hint: "lower is better"}
 		if run.HigherIsBetter(metric) {
 			c.Hint = "higher is better"
 		}
@@ -80,7 +81,7 @@ func newCosts(run, before *verdict.Index, group []verdict.Series) (costs []cost)
 }
 
 // scaleToPercent converts the values of all bars to percentages of the largest. It returns false if none is above 0.
-func (c *cost) scaleToPercent() bool {
+func (c *costChart) scaleToPercent() bool {
 	longest := 0.0
 	for _, b := range c.Bars {
 		longest = max(longest, b.High)
@@ -112,7 +113,7 @@ func (c curve) Top() string { return verdict.FormatValue(c.metric, c.maxValue) }
 type curveLine struct {
 	Name   string      // name of the path or run
 	Number int         // index of the path or run; selects the color
-	End    string      // value at the last position, or another that sums up the line
+	End    string      // text for the legend: the value at the last position, or the line's peak
 	Points plotter.XYs // from 0 to 100 on both axes
 }
 
@@ -125,7 +126,7 @@ func (l curveLine) Polyline() string {
 	return points.String()
 }
 
-// Color returns which color of the style sheet the line has.
+// Color returns n for the line's CSS class, line<n>.
 func (l curveLine) Color() int { return l.Number % 4 }
 
 // newCurves returns a curve for each metric that was measured at three or more positions.
@@ -147,12 +148,13 @@ func newCurves(run *verdict.Index, group []verdict.Series) (curves []curve) {
 // curveData has the values of one metric of one series, by position.
 type curveData struct {
 	name    string
-	number  int // index of the series in its scenario
+	index   int // index of the series in its scenario
 	valueAt map[float64]float64
 }
 
-// mediansByPosition returns the values of a record with one series, by metric and position. If a metric has samples
-// for all runs combined (run number 0), it uses those. Otherwise it takes the median of the valid runs.
+// mediansByPosition returns the values in series, indexed by metric and then by position. series must hold a single
+// series. A sample with run number 0 covers all runs together; if a metric has such samples, their values are used.
+// Otherwise each value is the median of the valid runs.
 func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
 	valid := map[int]bool{0: true}
 	hasCombined := make(map[string]bool)
@@ -186,20 +188,20 @@ func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
 // no value is above 0.
 func newCurve(metric string, all []curveData) (curve, bool) {
 	var positions []float64
-	top := 0.0
+	maxValue := 0.0
 	for _, series := range all {
 		for x, v := range series.valueAt {
 			positions = append(positions, x)
-			top = max(top, v)
+			maxValue = max(maxValue, v)
 		}
 	}
 	slices.Sort(positions)
 	positions = slices.Compact(positions)
-	if len(positions) < 3 || top == 0 {
+	if len(positions) < 3 || maxValue == 0 {
 		return curve{}, false
 	}
 	first, last := positions[0], positions[len(positions)-1]
-	c := curve{Title: metric + " over delivered messages", First: formatCount(first), Last: formatCount(last), metric: metric, maxValue: top}
+	c := curve{Title: metric + " over delivered messages", First: formatCount(first), Last: formatCount(last), metric: metric, maxValue: maxValue}
 	toAxis := func(at float64) float64 { return at }
 	if metric != verdict.HeapBytes {
 		c.Title = metric + " by percentile"
@@ -209,12 +211,12 @@ func newCurve(metric string, all []curveData) (curve, bool) {
 		toAxis = func(at float64) float64 { return -math.Log10(1 - min(at, 99.999)/100) }
 	}
 	for _, series := range all {
-		l := curveLine{Name: series.name, Number: series.number, End: notAvailable}
+		l := curveLine{Name: series.name, Number: series.index, End: notAvailable}
 		if v, ok := series.valueAt[last]; ok {
 			l.End = verdict.FormatValue(metric, v)
 		}
 		for _, x := range slices.Sorted(maps.Keys(series.valueAt)) {
-			l.Points = append(l.Points, plotter.XY{X: 100 * (toAxis(x) - toAxis(first)) / (toAxis(last) - toAxis(first)), Y: 100 * series.valueAt[x] / top})
+			l.Points = append(l.Points, plotter.XY{X: 100 * (toAxis(x) - toAxis(first)) / (toAxis(last) - toAxis(first)), Y: 100 * series.valueAt[x] / maxValue})
 		}
 		c.Lines = append(c.Lines, l)
 	}

@@ -17,20 +17,21 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// section is a part of a delivery report: text, then pictures, then a table.
+// section is a part of a delivery report, which shows the results of the inbox benchmarks (see package inbox). A
+// section has text, then charts, then tables.
 type section struct {
 	Title   string
 	Text    []string // paragraphs
 	Curves  []curve
-	Costs   []cost
+	Costs   []costChart
 	Tables  []grid
 	Folded  bool     // the HTML page shows the tables collapsed
-	Method  bool     // the section describes the method: its tables hold text, and WriteDelivery omits it
+	Method  bool     // explains how the runs were made: its tables hold text, and WriteDelivery omits it
 	Files   []string // result files to link to
 	Picture string   // name of the SVG file with all curves and costs, "" for none
 }
 
-// column is a column of a table that compares runs. Of is the run, or the part of it that the table shows.
+// column is a column of a table that compares runs. The field Of holds the column's data: a run, or a part of one.
 type column[T any] struct {
 	Name string
 	Of   T
@@ -60,8 +61,8 @@ func sideBySide[T any](caption string, columns []column[T], rows []rowSpec[T]) g
 	return g
 }
 
-// newColumns returns a column for each run, ours before the published ones. The columns are named by databaseName, and
-// numbered if several have the same name.
+// newColumns returns a column for each run: first msgpath's runs (ours), then the published runs of the Node.js package
+// @nestarc/inbox. The columns are named by databaseName, and numbered if several have the same name.
 func newColumns[Run any](ours, published []Run, environment func(Run) inbox.Environment) (columns []column[Run]) {
 	all := slices.Concat(ours, published)
 	runsPerName, numbers := make(map[string]int), make(map[string]int)
@@ -102,7 +103,7 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	}
 	var runs []deliveryRun
 	var subjects []string
-	messages, retried, missed := 0, 0, 0
+	messages, retried, missedGoals := 0, 0, 0
 	add := func(run deliveryRun, problems, limitations []string) {
 		runs = append(runs, run)
 		for _, problem := range problems {
@@ -113,10 +114,10 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	if len(r.Baseline) > 0 {
 		columns := newColumns(r.Baseline, published.Baseline, func(b inbox.Baseline) inbox.Environment { return b.Metadata.Environment })
 		subjects = append(subjects, "throughput")
-		v.Sections = append([]section{baselineWorkload(columns)}, baselineSections(columns)...)
+		v.Sections = append([]section{baselineWorkloadSection(columns)}, baselineSections(columns)...)
 		for i, run := range r.Baseline {
-			add(baselineRun(columns[i]), run.Problems(), run.Limitations)
-			missed += len(run.MissedGoals())
+			add(newBaselineRun(columns[i]), run.Problems(), run.Limitations)
+			missedGoals += len(run.MissedGoals())
 			for _, s := range run.Scenarios {
 				messages += s.Accepted
 			}
@@ -125,9 +126,9 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	if len(r.Sustained) > 0 {
 		columns := newColumns(r.Sustained, published.Sustained, func(s inbox.Sustained) inbox.Environment { return s.Metadata.Environment })
 		subjects = append(subjects, "overload and retention")
-		v.Sections = slices.Concat(v.Sections, []section{sustainedWorkload(columns)}, sustainedSections(columns))
+		v.Sections = slices.Concat(v.Sections, []section{sustainedWorkloadSection(columns)}, sustainedSections(columns))
 		for i, run := range r.Sustained {
-			add(sustainedRun(columns[i]), run.Problems(), run.Limitations)
+			add(newSustainedRun(columns[i]), run.Problems(), run.Limitations)
 			for _, l := range run.Scenarios {
 				messages += l.Accepted
 				retried += l.Retried
@@ -152,8 +153,8 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.",
 				formatInt(retried))
 		}
-		if missed > 0 {
-			v.Lead += fmt.Sprintf(" %s missed.", plural.Of(missed, "speedup goal was", "speedup goals were"))
+		if missedGoals > 0 {
+			v.Lead += fmt.Sprintf(" %s missed.", plural.Of(missedGoals, "speedup goal was", "speedup goals were"))
 		}
 	}
 	return v
@@ -169,8 +170,9 @@ func unique(all []string) (texts []string) {
 	return texts
 }
 
-// baselineSections returns a section whose tables have a row for each scenario. If a run has controls (simpler
-// implementations that it was compared with), a section about those follows.
+// baselineSections returns the sections for the results of "msgpath bench inbox". The tables of the first section have
+// a row for each scenario. A second section follows if a run has controls, which are simpler implementations that the
+// run compared the inbox with.
 func baselineSections(columns []column[inbox.Baseline]) []section {
 	type scenario = inbox.BaselineScenario
 	var names []string
@@ -249,15 +251,15 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 		},
 	}}
 	if rows != nil {
-		ours := slices.DeleteFunc(slices.Clone(columns), func(c column[inbox.Baseline]) bool { return c.Of.Controls == nil })
-		controls.Tables = []grid{sideBySide("Rates and controls", ours, rows)}
+		withControls := slices.DeleteFunc(slices.Clone(columns), func(c column[inbox.Baseline]) bool { return c.Of.Controls == nil })
+		controls.Tables = []grid{sideBySide("Rates and controls", withControls, rows)}
 		sections = append(sections, controls)
 	}
 	return sections
 }
 
-// loadTitles are the titles and explanations of the scenarios that msgpath runs.
-var loadTitles = map[string][2]string{
+// scenarioTexts has the section title ([0]) and the explanation ([1]) of each scenario of "msgpath bench sustained".
+var scenarioTexts = map[string][2]string{
 	inbox.PublishedSchedule: {"The published schedule", "These are the rates of the published runs. On PostgreSQL, part of the connection pool is held for a while. " +
 		"The schedule is an overload only where the peak backlog below is large."},
 	inbox.Burst: {"A burst at 1.5 times the drain rate", "The drain rate is measured first, so a backlog builds up however fast the handlers are. Tenants are served round-robin. " +
@@ -265,8 +267,8 @@ var loadTitles = map[string][2]string{
 	inbox.BurstInOrder: {"The same burst, oldest message first", "Without round-robin scheduling, the cold tenant waits behind the backlog of the hot one."},
 }
 
-// sustainedSections returns a section for each scenario, one for tenant fairness if both bursts ran, and one for
-// storage.
+// sustainedSections returns the sections for the results of "msgpath bench sustained": one for each scenario, one on
+// tenant fairness if both inbox.Burst and inbox.BurstInOrder ran, and one on storage.
 func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 	type load = inbox.Load
 	var names []string
@@ -277,7 +279,7 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 			}
 		}
 	}
-	scenario := func(name string) (runs []column[load]) {
+	columnsOf := func(name string) (runs []column[load]) {
 		for _, c := range columns {
 			for _, l := range c.Of.Scenarios {
 				if l.Name == name {
@@ -288,9 +290,9 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 		return runs
 	}
 	for _, name := range names {
-		runs := scenario(name)
-		s := section{Title: cmp.Or(loadTitles[name][0], name), Picture: pictureName(name), Folded: name != inbox.PublishedSchedule}
-		if text := loadTitles[name][1]; text != "" {
+		runs := columnsOf(name)
+		s := section{Title: cmp.Or(scenarioTexts[name][0], name), Picture: pictureName(name), Folded: name != inbox.PublishedSchedule}
+		if text := scenarioTexts[name][1]; text != "" {
 			s.Text = []string{text}
 		}
 		for _, c := range []curve{
@@ -331,10 +333,10 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 		})}
 		sections = append(sections, s)
 	}
-	roundRobin, oldestFirst := scenario(inbox.Burst), scenario(inbox.BurstInOrder)
+	roundRobin, oldestFirst := columnsOf(inbox.Burst), columnsOf(inbox.BurstInOrder)
 	if roundRobin != nil && oldestFirst != nil {
 		coldP95 := func(l load) float64 { return percentile(l.Cold.CompletionMs, "p95") / 1000 }
-		c := cost{Metric: "completion time of the cold tenant, p95", Hint: "lower is better"}
+		c := costChart{Metric: "completion time of the cold tenant, p95", Hint: "lower is better"}
 		for _, run := range roundRobin {
 			for _, other := range oldestFirst {
 				if other.Name == run.Name {
@@ -346,7 +348,7 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 		}
 		if c.scaleToPercent() {
 			sections = append(sections, section{
-				Title: "Tenant fairness", Picture: "tenants", Costs: []cost{c},
+				Title: "Tenant fairness", Picture: "tenants", Costs: []costChart{c},
 				Text: []string{"Completion latency of the cold tenant in the two bursts, round-robin and oldest first."},
 			})
 		}
@@ -364,10 +366,11 @@ func pictureName(scenario string) string {
 	}, scenario)
 }
 
-// storageSection returns the section that shows how much space a purge frees, and says how to plan disk space.
+// storageSection returns the section that shows how much space is freed by purging the payloads of handled messages,
+// and says how to plan disk space.
 func storageSection(columns []column[inbox.Sustained]) section {
-	sizes := cost{Metric: "MiB of tables and indexes after the purge", Hint: "light bars: before"}
-	// The labels have no unit, because those of neighbouring bars would overlap.
+	sizes := costChart{Metric: "MiB of tables and indexes after the purge", Hint: "light bars: before"}
+	// The labels omit the unit, because with it the labels of neighbouring bars would overlap.
 	label := func(bytes *int64) string { return strings.TrimSuffix(formatMiB(bytes), " MiB") }
 	for _, c := range columns {
 		if before, after := c.Of.Storage.Before.TotalBytes, c.Of.Storage.After.TotalBytes; before != nil && after != nil {
@@ -413,43 +416,44 @@ func storageSection(columns []column[inbox.Sustained]) section {
 		s.Text = append(s.Text, "Sizes on SQLite count the pages in use. Free pages remain in the file.")
 	}
 	if sizes.scaleToPercent() {
-		s.Costs = []cost{sizes}
+		s.Costs = []costChart{sizes}
 	}
 	return s
 }
 
 // newLoadCurve returns a curve of value(sample) over time, with a line for each run.
 func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Sample) float64) curve {
-	longest, top := 0.0, 0.0
+	lastSecond, maxValue := 0.0, 0.0
 	for _, run := range runs {
 		for _, s := range run.Of.Samples {
-			longest = max(longest, s.Second)
-			if v := value(s); v > top {
-				top = v
+			lastSecond = max(lastSecond, s.Second)
+			if v := value(s); v > maxValue {
+				maxValue = v
 			}
 		}
 	}
-	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", longest), metric: title, maxValue: top}
+	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", lastSecond), metric: title, maxValue: maxValue}
 	for i, run := range runs {
 		line := curveLine{Name: run.Name, Number: i}
-		most := 0.0
+		peak := 0.0
 		for _, s := range run.Of.Samples {
-			if v := value(s); !math.IsNaN(v) && top*longest > 0 {
-				line.Points = append(line.Points, plotter.XY{X: 100 * s.Second / longest, Y: 100 * v / top})
-				most = max(most, v)
+			if v := value(s); !math.IsNaN(v) && maxValue*lastSecond > 0 {
+				line.Points = append(line.Points, plotter.XY{X: 100 * s.Second / lastSecond, Y: 100 * v / maxValue})
+				peak = max(peak, v)
 			}
 		}
 		if line.Points != nil {
-			line.End = "at most " + verdict.FormatValue(title, most)
+			line.End = "at most " + verdict.FormatValue(title, peak)
 			c.Lines = append(c.Lines, line)
 		}
 	}
 	return c
 }
 
-// newConditions returns a table of the machine, the database and the settings of all runs. Each field of Metadata is a
-// row, named by the start of its jsonschema tag. Adjacent runs with equal metadata share a column.
-func newConditions[Run, Metadata any](caption string, runs []column[Run], metadata func(Run) Metadata) grid {
+// newMetadataTable returns a table of the machine, the database and the settings of all runs. Each field of Metadata is
+// a row, named by the field's jsonschema tag up to the first comma or semicolon. Adjacent runs with equal metadata
+// share a column.
+func newMetadataTable[Run, Metadata any](caption string, runs []column[Run], metadata func(Run) Metadata) grid {
 	var columns []column[Metadata]
 	for _, run := range runs {
 		runMetadata := metadata(run.Of)

@@ -13,8 +13,8 @@ const verificationText = "Each handler inserts one row, its effect, in the trans
 	"The table's only unique column is its own sequence number, so no constraint can mask a duplicate. " +
 	"Afterwards the rows are counted per message: every accepted message must have exactly one, no other message may have any, and nothing may be pending or dead."
 
-// baselineWorkload describes what bench inbox does.
-func baselineWorkload(columns []column[inbox.Baseline]) section {
+// baselineWorkloadSection returns the section that describes the workload of "msgpath bench inbox".
+func baselineWorkloadSection(columns []column[inbox.Baseline]) section {
 	return section{
 		Title: "Throughput workload", Method: true, Folded: true,
 		Text: []string{
@@ -22,12 +22,12 @@ func baselineWorkload(columns []column[inbox.Baseline]) section {
 				"The number in its name is how many completed receipts are preloaded. In duplicates_90pct, nine of ten messages are duplicates.",
 			verificationText,
 		},
-		Tables: []grid{newConditions("Environment and settings", columns, func(b inbox.Baseline) inbox.BaselineMetadata { return b.Metadata })},
+		Tables: []grid{newMetadataTable("Environment and settings", columns, func(b inbox.Baseline) inbox.BaselineMetadata { return b.Metadata })},
 	}
 }
 
-// sustainedWorkload describes what bench sustained does.
-func sustainedWorkload(columns []column[inbox.Sustained]) section {
+// sustainedWorkloadSection returns the section that describes the workload of "msgpath bench sustained".
+func sustainedWorkloadSection(columns []column[inbox.Sustained]) section {
 	return section{
 		Title: "Overload workload", Method: true, Folded: true,
 		Text: []string{
@@ -37,17 +37,18 @@ func sustainedWorkload(columns []column[inbox.Sustained]) section {
 			"Accepted messages/s is the offered load, not a maximum. Completion latency runs from the call of Accept to the commit, so it includes the time in the backlog.",
 			verificationText,
 		},
-		Tables: []grid{newConditions("Environment and settings", columns, func(s inbox.Sustained) inbox.SustainedMetadata { return s.Metadata })},
+		Tables: []grid{newMetadataTable("Environment and settings", columns, func(s inbox.Sustained) inbox.SustainedMetadata { return s.Metadata })},
 	}
 }
 
-// A deliveryRun describes the run behind a column of a delivery report, and has the command that repeats the run.
+// A deliveryRun describes one run of an inbox benchmark: the name of its column in the report's tables, the version
+// that was measured, and the command that repeats the run.
 type deliveryRun struct {
 	name, version, command string
 	finished               time.Time
 }
 
-func baselineRun(c column[inbox.Baseline]) deliveryRun {
+func newBaselineRun(c column[inbox.Baseline]) deliveryRun {
 	var retained []string
 	for _, s := range c.Of.Scenarios {
 		if s.RetainedCompletedReceipts > 0 {
@@ -58,7 +59,7 @@ func baselineRun(c column[inbox.Baseline]) deliveryRun {
 	return deliveryRun{c.Name, c.Of.PackageVersion, benchCommand(flags, c.Of.Metadata.Environment), c.Of.MeasuredAt}
 }
 
-func sustainedRun(c column[inbox.Sustained]) deliveryRun {
+func newSustainedRun(c column[inbox.Sustained]) deliveryRun {
 	seconds := 0.0
 	m := c.Of.Metadata
 	if len(c.Of.Scenarios) > 0 {

@@ -16,8 +16,8 @@ type document struct {
 	err  error
 }
 
-// escapeMarkdown trims and escapes text. The result may start a line: a leading character that would open a heading,
-// quote or list is escaped too.
+// escapeMarkdown trims and escapes text. The result is safe at the start of a line, because a leading character that
+// would open a heading, quote or list is escaped too.
 func escapeMarkdown(text string) string {
 	text = escape.Markdown(strings.TrimSpace(text))
 	if strings.IndexAny(text, "#>+-") == 0 {
@@ -43,7 +43,7 @@ func (d *document) block(markdown string) {
 	}
 }
 
-// include adds the Markdown that another package writes.
+// include calls write, and adds the Markdown that it writes as a block. An error is kept for writeTo to return.
 func (d *document) include(write func(io.Writer) error) {
 	var markdown strings.Builder
 	if err := write(&markdown); err != nil {
@@ -105,7 +105,8 @@ func (d *document) tables(textColumns int, grids ...grid) {
 	}
 }
 
-// csv adds text as a code block, with a fence so long that no cell can close it.
+// csv adds text as a code block. It lengthens the fence until text does not contain it, so that text cannot end the
+// block early.
 func (d *document) csv(text string) {
 	fence := "```"
 	for strings.Contains(text, fence) {

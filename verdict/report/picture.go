@@ -25,21 +25,21 @@ import (
 // Colors of the SVG pictures, which have a white background in every theme.
 var (
 	foreground = color.RGBA{0x15, 0x19, 0x1e, 255}
-	nodeColor  = []color.RGBA{{0xb9, 0xd7, 0xf2, 255}, {0x0a, 0x62, 0xa3, 255}, {0x0b, 0x6f, 0x62, 255}}
-	lineStyle  = []draw.LineStyle{
+	nodeColors = []color.RGBA{{0xb9, 0xd7, 0xf2, 255}, {0x0a, 0x62, 0xa3, 255}, {0x0b, 0x6f, 0x62, 255}}
+	lineStyles = []draw.LineStyle{
 		{Color: color.RGBA{0x0a, 0x62, 0xa3, 255}, Width: 1.5},
 		{Color: color.RGBA{0xac, 0x4a, 0x00, 255}, Width: 1.5, Dashes: []vg.Length{6, 2}},
 		{Color: color.RGBA{0x0b, 0x6f, 0x62, 255}, Width: 1.5, Dashes: []vg.Length{2, 2}},
 		{Color: color.RGBA{0x71, 0x3c, 0x96, 255}, Width: 1.5, Dashes: []vg.Length{9, 2, 2, 2}},
 	}
-	nodeTextColor = []color.RGBA{foreground, {255, 255, 255, 255}, {255, 255, 255, 255}}
+	nodeTextColors = []color.RGBA{foreground, {255, 255, 255, 255}, {255, 255, 255, 255}}
 )
 
 // WritePictures writes SVG charts into dir:
 //
 //   - counts.svg: the decodes, hashes and copies per message of each path
 //   - throughput.svg: the messages per second of each path
-//   - mesh.svg, for a mesh: the cost of first copies and of duplicates
+//   - mesh.svg, for a mesh: the CPU time spent on the first copy of a message and on its duplicates
 //   - for a delivery report, one chart for each section with curves or bars
 //
 // A chart for which the run has no figures is left out. It is an error if none remains.
@@ -52,7 +52,7 @@ func WritePictures(dir string, p Page) error {
 				plots = append(plots, drawCurve(c))
 			}
 			for _, c := range s.Costs {
-				plots = append(plots, drawCost(c))
+				plots = append(plots, drawCostChart(c))
 			}
 			if s.Picture != "" {
 				errs = append(errs, writePicture(dir, s.Picture+".svg", 1, plots))
@@ -82,10 +82,11 @@ func WritePictures(dir string, p Page) error {
 		plotsPerRow = 2
 	}
 	return errors.Join(writePicture(dir, "counts.svg", plotsPerRow, counts), writePicture(dir, "throughput.svg", len(throughput), throughput),
-		writePicture(dir, splitPicture, 1, mesh))
+		writePicture(dir, splitPictureFile, 1, mesh))
 }
 
-// maxCharts is the most events that counts.svg shows. newTracedBlocks adds unchanged events only up to this number.
+// maxCharts is the maximum number of charts in counts.svg. newTracedChartRow also stops adding charts without a change
+// once a row has this many.
 const maxCharts = 3
 
 // drawCounts draws the first maxCharts charts of a scenario, and a legend if it has several nodes. It returns nil if no
@@ -116,8 +117,8 @@ func drawLegend(s scenario) *plot.Plot {
 	p.Legend.Left = true
 	p.Legend.XOffs = panelWidth / 8
 	p.Legend.YOffs = -panelHeight / 3
-	for i, n := range s.Nodes[:min(len(s.Nodes), len(nodeColor))] {
-		p.Legend.Add(truncateToBar(n.Name, p.Legend.TextStyle, 3)+verbs[n.Role], &plotter.Polygon{Color: nodeColor[i]})
+	for i, n := range s.Nodes[:min(len(s.Nodes), len(nodeColors))] {
+		p.Legend.Add(truncateToBar(n.Name, p.Legend.TextStyle, 3)+verbs[n.Role], &plotter.Polygon{Color: nodeColors[i]})
 	}
 	if s.Meaning != "" { // only scenarios of msgpath's own relay have a Meaning
 		p.Legend.Add("")
@@ -150,12 +151,13 @@ func drawChart(c chart, scenario string) *plot.Plot {
 			}
 		}
 	}
-	slices.SortFunc(places, func(a, b place) int { return strings.Compare(b.node+b.site, a.node+a.site) }) // from the bottom up
+	// Sort in reverse, because the bars are stacked from the bottom up.
+	slices.SortFunc(places, func(a, b place) int { return strings.Compare(b.node+b.site, a.node+a.site) })
 	p := newPlot(c.Title+" per message, "+scenario, paths, c.Most)
 	heights := make([]float64, len(paths))
 	var below *plotter.BarChart
 	for _, at := range places {
-		bars := &plotter.BarChart{Values: make(plotter.Values, len(paths)), Width: barWidth(len(paths)), Color: nodeColor[at.color]}
+		bars := &plotter.BarChart{Values: make(plotter.Values, len(paths)), Width: barWidth(len(paths)), Color: nodeColors[at.color]}
 		bars.LineStyle = draw.LineStyle{Color: color.White, Width: 1}
 		if below != nil {
 			bars.StackOn(below)
@@ -166,7 +168,7 @@ func drawChart(c chart, scenario string) *plot.Plot {
 			for _, part := range s.Segments {
 				if part.Node == at.node && part.Site == at.site {
 					bars.Values[x] = part.Count
-					style := textStyle(8.5, nodeTextColor[at.color])
+					style := textStyle(8.5, nodeTextColors[at.color])
 					addText(p, x, heights[x]+part.Count/2, truncateToBar(part.Label(), style, len(paths)), style)
 					heights[x] += part.Count
 				}
@@ -180,12 +182,12 @@ func drawChart(c chart, scenario string) *plot.Plot {
 }
 
 // drawRates draws the median of messages/s of each path, with the range of all runs. It
-// returns nil if the scenario has none.
+// returns nil if the scenario has not measured that rate.
 func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 	var paths []string
-	bars := &plotter.BarChart{Color: nodeColor[0]}
+	bars := &plotter.BarChart{Color: nodeColors[0]}
 	ranges := &plotter.YErrorBars{LineStyle: draw.LineStyle{Color: foreground, Width: 1.25}, CapWidth: 5}
-	most := 0.0
+	maxRate := 0.0
 	for _, series := range s.timedSeries {
 		if values := r.Values(series, verdict.Rate, verdict.Where{}); len(values) > 0 {
 			median, low, high := verdict.Median(values), slices.Min(values), slices.Max(values)
@@ -193,13 +195,13 @@ func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 			ranges.YErrors = append(ranges.YErrors, struct{ Low, High float64 }{median - low, high - median})
 			paths = append(paths, series.Label())
 			bars.Values = append(bars.Values, median)
-			most = max(most, high)
+			maxRate = max(maxRate, high)
 		}
 	}
 	if len(paths) == 0 {
 		return nil
 	}
-	p := newPlot("Messages/s, "+s.Name+": median and range", paths, most)
+	p := newPlot("Messages/s, "+s.Name+": median and range", paths, maxRate)
 	bars.Width = barWidth(len(paths))
 	p.Add(bars, ranges)
 	for x, median := range bars.Values {
@@ -218,7 +220,7 @@ func drawCurve(c curve) *plot.Plot {
 	addValueAxis(p, c)
 	setLegendStyle(&p.Legend, 10)
 	for _, l := range c.Lines {
-		line := &plotter.Line{XYs: l.Points, LineStyle: lineStyle[l.Color()]}
+		line := &plotter.Line{XYs: l.Points, LineStyle: lineStyles[l.Color()]}
 		p.Add(line)
 		p.Legend.Add(l.Name+" "+l.End, line)
 	}
@@ -242,7 +244,7 @@ func addValueAxis(p *plot.Plot, c curve) {
 	for i := 0.0; step > 0 && i*step <= c.maxValue; i++ {
 		tick := plot.Tick{Value: 100 * i * step / c.maxValue, Label: verdict.FormatValue(c.metric, i*step)}
 		if i == 0 {
-			tick.Label = "0" // with a unit of time, it would look like the start of the other axis
+			tick.Label = "0" // a label such as "0 s" would seem to belong to the horizontal axis
 		}
 		ticks = append(ticks, tick)
 		widest = max(widest, p.Y.Tick.Label.Width(tick.Label))
@@ -265,8 +267,8 @@ func roundStep(top float64) float64 {
 	return power
 }
 
-// drawCost draws a bar for each run and, left of it, the light bar that it is compared with.
-func drawCost(c cost) *plot.Plot {
+// drawCostChart draws the bars of c. A light bar is drawn to the left of the bar for which it is the reference.
+func drawCostChart(c costChart) *plot.Plot {
 	var names []string
 	title := c.Metric
 	for i, b := range c.Bars {
@@ -284,10 +286,10 @@ func drawCost(c cost) *plot.Plot {
 		shift = 0.2
 	}
 	for _, b := range c.Bars {
-		fill, at := nodeColor[0], x-shift
+		fill, at := nodeColors[0], x-shift
 		if !b.Light {
 			x++
-			fill, at = nodeColor[1], x+shift
+			fill, at = nodeColors[1], x+shift
 		}
 		p.Add(&plotter.BarChart{Values: plotter.Values{b.Mid}, XMin: at, Width: 30, Color: fill})
 		p.Add(&plotter.Labels{XYs: plotter.XYs{{X: at, Y: b.Mid + 8}}, Labels: []string{b.Text}, TextStyle: []draw.TextStyle{textStyle(8.5, foreground)}})
@@ -322,7 +324,7 @@ func textStyle(size vg.Length, c color.Color) draw.TextStyle {
 }
 
 // newPlot returns an empty plot without a vertical axis: each bar has its value as text.
-func newPlot(title string, paths []string, most float64) *plot.Plot {
+func newPlot(title string, paths []string, maxValue float64) *plot.Plot {
 	p := plot.New()
 	p.Title.Text = truncateToBar(title, textStyle(11, foreground), 1)
 	p.Title.TextStyle = textStyle(11, foreground)
@@ -338,7 +340,7 @@ func newPlot(title string, paths []string, most float64) *plot.Plot {
 	p.NominalX(names...)
 	p.X.Min, p.X.Max = -0.5, float64(len(paths))-0.5
 	p.X.Padding, p.Y.Padding = 3, 0
-	p.Y.Min, p.Y.Max = 0, 1.15*most
+	p.Y.Min, p.Y.Max = 0, 1.15*maxValue
 	return p
 }
 
@@ -368,7 +370,7 @@ func writePicture(dir, name string, plotsPerRow int, plots []*plot.Plot) error {
 	svg := strings.ReplaceAll(out.String(), "font-family:Liberation Sans;", "font-family:Liberation Sans,Arial,Helvetica,sans-serif;")
 	svg = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' && r != '\t' || r == '\uFFFE' || r == '\uFFFF' {
-			return unicode.ReplacementChar // XML has no such characters
+			return unicode.ReplacementChar // XML does not allow these characters
 		}
 		return r
 	}, svg)

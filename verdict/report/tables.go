@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// maxColumns is how many series a table shows side by side. Without a bound, series with
-// sites or metrics of their own would make a table of quadratic size.
+// maxColumns is how many series a table shows side by side. If each series has call sites or metrics of its own, it
+// adds rows as well as a column, so without this limit the table's size would be quadratic in the number of series.
 const maxColumns = 8
 
 // grid is a table with a name in the first column of each row.
@@ -19,15 +19,15 @@ type grid struct {
 	Rows    [][]string
 }
 
-// newRatios returns the tables of ratios that have rows, the goals first.
-func newRatios(ratios []verdict.JudgedRatio) (grids []grid) {
+// newRatioTables returns a table of the ratios with goals, then one of the other ratios. It omits an empty table.
+func newRatioTables(ratios []verdict.JudgedRatio) (grids []grid) {
 	compared, goals := verdict.RatioTables(ratios)
 	grids = []grid{{"Goals", goals[0], goals[1:]}, {"Ratios of runs that were interleaved", compared[0], compared[1:]}}
 	return slices.DeleteFunc(grids, func(g grid) bool { return len(g.Rows) == 0 })
 }
 
-// conditions returns tables of the environment and the settings, without empty values.
-func conditions(run *verdict.Record) (grids []grid) {
+// newEnvironmentTables returns tables of the environment and the settings, without empty values.
+func newEnvironmentTables(run *verdict.Record) (grids []grid) {
 	for _, source := range []struct {
 		caption string
 		values  map[string]string
@@ -45,9 +45,9 @@ func conditions(run *verdict.Record) (grids []grid) {
 	return grids
 }
 
-// newCounts returns a table with a row for each node, call site and event, and a column for each series of group. The
-// last column has the call site's source lines in any of the series.
-func newCounts(run *verdict.Index, scenario string, group []verdict.Series) grid {
+// newCountsTable returns a table with a row for each node, call site and event, and a column for each series of group.
+// The last column has the call site's source lines in any of the series.
+func newCountsTable(run *verdict.Index, scenario string, group []verdict.Series) grid {
 	rows := run.Counts(group)
 	for i, row := range rows[1:] {
 		var lines []string
@@ -60,9 +60,9 @@ func newCounts(run *verdict.Index, scenario string, group []verdict.Series) grid
 	return grid{Caption: "Events per message in " + scenario + ", by node and call site", Head: append(rows[0], "source"), Rows: rows[1:]}
 }
 
-// newFigures returns a table with a row for each metric and a column for each series of group. A cell has the median
-// and, in parentheses, the range of all runs.
-func newFigures(run *verdict.Index, scenario string, group []verdict.Series) grid {
+// newFiguresTable returns a table with a row for each metric and a column for each series of group. A cell has the
+// median and, in parentheses, the range of all runs.
+func newFiguresTable(run *verdict.Index, scenario string, group []verdict.Series) grid {
 	g := grid{Caption: "Medians in " + scenario + ", with the range of all runs", Head: []string{"metric"}}
 	metrics := append(verdict.ExactMetrics(), verdict.Rate, verdict.Unexplained)
 	for _, series := range group {

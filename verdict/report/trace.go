@@ -17,9 +17,10 @@ import (
 // maxSitesWithBar is the most call sites that are drawn with a bar. The others go into a table.
 const maxSitesWithBar = 20
 
-// tracedSeries is one benchmark, or the messages of a service, in each trace of a page.
+// tracedSeries is the part of a page that shows one traced benchmark, or the messages of a traced service, with the
+// figures of all traces side by side.
 type tracedSeries struct {
-	Blocks    *blocks // nil if there are no charts, or if withOpening has moved them
+	Blocks    *chartRow // nil if there are no charts, or if withOpening has moved them
 	Headlines []string
 	Title     string // heading of the list of call sites
 	Totals    []eventTotal
@@ -32,10 +33,10 @@ type tracedSeries struct {
 type eventTotal struct {
 	Event string
 	Bars  []siteBar
-	shift
+	byteChange
 }
 
-// siteRow is one source line, with a bar for each trace.
+// siteRow is the row of one call site, with a bar for each trace.
 type siteRow struct {
 	Event, Codec string
 	verdict.Call
@@ -43,37 +44,40 @@ type siteRow struct {
 	Library bool
 	Bars    []siteBar
 	Stacks  []siteStack
-	shift
+	byteChange
 }
 
-// siteBar is the work that one trace recorded. Width is a percentage of the bytes of the largest call site.
+// siteBar shows the bytes and the number of events in one trace. Width is the bar's length: its bytes as a percentage
+// of the bytes of the largest call site.
 type siteBar struct {
 	Trace, Bytes, Count, Width string
 	Earlier                    bool // the trace is not the last one
 }
 
-// shift is the change in bytes from the first of two traces to the second. Class is the CSS class, "more" or "less".
-type shift struct{ Change, Class string }
+// byteChange is the change in bytes from the first of two traces to the second. Change is its text, such as "new" or
+// "+4.00 kB", and Class is the CSS class, "more" or "less".
+type byteChange struct{ Change, Class string }
 
+// siteStack is one call stack that leads to a call site.
 type siteStack struct {
-	Share  string
+	Share  string // work done with this stack, such as "4.00 kB in 2 events"
 	Frames []verdict.Call
 }
 
-// findingCard is a finding with its source lines.
+// findingCard shows one verdict.Finding, a case of redundant work, with its source lines.
 type findingCard struct {
-	Title, Cost, State, ID string
-	Settled                bool // the finding is accepted, or is gone in the second of two traces
+	Title, Cost, State, ID string // State is a remark such as "Accepted" or "Only in after"
+	Settled                bool   // the user has accepted the finding, or the second of two traces no longer has it
 	Lines                  []sourceLine
 }
 
 type sourceLine struct {
-	Role string
+	Role string // label of the line: "here", or "first" and "again" for a finding with two lines
 	verdict.Call
 	Text string
 }
 
-// traces returns the traces that a page shows. It leaves out a lock file, which has no call stacks to show.
+// traces returns the traces that the page shows. A lock file is not shown as a trace, because it has no call stacks.
 func (p Page) traces() []Trace {
 	switch {
 	case len(p.Traces) > 0:
@@ -86,7 +90,7 @@ func (p Page) traces() []Trace {
 	return []Trace{{Record: p.Run}}
 }
 
-func newTracedSeries(traces []Trace) (all []tracedSeries) {
+func newAllTracedSeries(traces []Trace) (all []tracedSeries) {
 	var records []verdict.Record
 	var paths []string
 	for _, t := range traces {
@@ -103,15 +107,15 @@ func newTracedSeries(traces []Trace) (all []tracedSeries) {
 				for i := range shown {
 					shown[i].Record = part[i]
 				}
-				all = append(all, newTraced(shown, run, verdict.CallSites(part, run.Path)))
+				all = append(all, newTracedSeries(shown, run, verdict.CallSites(part, run.Path)))
 			}
 		}
 	}
 	return all
 }
 
-func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) tracedSeries {
-	s := tracedSeries{Title: "Bytes processed per message, by call site", Blocks: newTracedBlocks(traces, run, sites), Findings: newFindingCards(traces, run)}
+func newTracedSeries(traces []Trace, run verdict.Run, sites []verdict.CallSite) tracedSeries {
+	s := tracedSeries{Title: "Bytes processed per message, by call site", Blocks: newTracedChartRow(traces, run, sites), Findings: newFindingCards(traces, run)}
 	if run.Unit == verdict.UnitEstimate {
 		s.Title = "Bytes processed in total, by call site"
 	}
@@ -122,9 +126,9 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 			s.Headlines = append(s.Headlines, "["+t.Name+"] "+headline)
 		}
 	}
-	bars := func(count, bytes []float64, most float64, event string) (all []siteBar) {
+	bars := func(count, bytes []float64, maxBytes float64, event string) (all []siteBar) {
 		for i, t := range traces {
-			bar := siteBar{Bytes: formatBytes(event, count[i], bytes[i]), Count: formatEvents(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
+			bar := siteBar{Bytes: formatBytes(event, count[i], bytes[i]), Count: formatEvents(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(maxBytes, 1)), Earlier: i < len(traces)-1}
 			if !t.isCounted(run.Path, event) {
 				bar.Bytes, bar.Count = notAvailable, ""
 			}
@@ -154,7 +158,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 					total.Bars[i].Bytes = notAvailable
 				}
 			}
-			total.shift = shiftOf(bytes, total.Bars)
+			total.byteChange = byteChangeOf(bytes, total.Bars)
 			s.Totals = append(s.Totals, total)
 		}
 	}
@@ -162,23 +166,23 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	for _, t := range traces {
 		s.Rest.Head = append(s.Rest.Head, strings.TrimSpace(t.Name+" bytes"), strings.TrimSpace(t.Name+" count"))
 	}
-	most := 0.0
+	maxBytes := 0.0
 	for _, site := range sites {
 		processesBytes := event.Of(site.Event).IsTraced() && !event.Of(site.Event).IsCost()
 		if processesBytes {
-			most = max(most, slices.Max(site.Bytes)) // sites are sorted by bytes, so the first one sets the scale
+			maxBytes = max(maxBytes, slices.Max(site.Bytes)) // sites are sorted by bytes, so the first one sets the scale
 		} else {
 			s.Rest.Caption = "Smaller call sites, allocations and system calls"
 		}
-		row := siteRow{Event: site.Event, Codec: site.Codec, Call: site.Call, Library: site.Library, Bars: bars(site.Count, site.Bytes, most, site.Event)}
-		mayBeLarge := slices.Max(site.Bytes) >= most/1000 || rule.IsUnsized(event.Of(site.Event), slices.Max(site.Count), slices.Max(site.Bytes))
+		row := siteRow{Event: site.Event, Codec: site.Codec, Call: site.Call, Library: site.Library, Bars: bars(site.Count, site.Bytes, maxBytes, site.Event)}
+		mayBeLarge := slices.Max(site.Bytes) >= maxBytes/1000 || rule.IsUnsized(event.Of(site.Event), slices.Max(site.Count), slices.Max(site.Bytes))
 		if processesBytes && len(s.Sites) < maxSitesWithBar && mayBeLarge {
 			if site.Caller.Line != "" {
 				row.Caller = site.Caller.String()
 			}
 			row.Line = verdict.ShortLine(row.Line)
 			row.Stacks = stacksOf(traces, site.Chains)
-			row.shift = shiftOf(site.Bytes, row.Bars)
+			row.byteChange = byteChangeOf(site.Bytes, row.Bars)
 			s.Sites = append(s.Sites, row)
 			continue
 		}
@@ -207,24 +211,24 @@ func formatEvents(count float64) string {
 	return "1 event"
 }
 
-// shiftOf describes the change in bytes between two traces. It returns the zero shift for a change of at most 10 %.
-// This threshold is only for display, and decides no verdict.
-func shiftOf(bytes []float64, bars []siteBar) shift {
+// byteChangeOf describes the change in bytes between two traces. It returns the zero value for a change of at most
+// 10 %. This threshold is only for display, and decides no verdict.
+func byteChangeOf(bytes []float64, bars []siteBar) byteChange {
 	switch {
 	case len(bytes) != 2 || bars[0].Bytes == notAvailable || bars[1].Bytes == notAvailable || math.Abs(bytes[1]-bytes[0]) <= max(bytes[0], bytes[1])/10:
-		return shift{}
+		return byteChange{}
 	case bytes[0] == 0:
-		return shift{"new", "more"}
+		return byteChange{"new", "more"}
 	case bytes[1] == 0:
-		return shift{"gone", "less"}
+		return byteChange{"gone", "less"}
 	case bytes[1] > bytes[0]:
-		return shift{"+" + verdict.FormatValue("bytes", bytes[1]-bytes[0]), "more"}
+		return byteChange{"+" + verdict.FormatValue("bytes", bytes[1]-bytes[0]), "more"}
 	}
-	return shift{"−" + verdict.FormatValue("bytes", bytes[0]-bytes[1]), "less"}
+	return byteChange{"−" + verdict.FormatValue("bytes", bytes[0]-bytes[1]), "less"}
 }
 
-// stacksOf returns the three call stacks with the most bytes in each trace, the last trace first. A stack that several
-// traces have is returned only for the last of them.
+// stacksOf returns the three call stacks with the most bytes in each trace, starting with the last trace. A stack that
+// occurs in several traces is returned only with the figures of the last of those traces.
 func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 	shown := make(map[string]bool) // keyed by function names, because line numbers change between traces
 	for i, chains := range slices.Backward(byTrace) {
@@ -249,7 +253,8 @@ func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 	return stacks
 }
 
-// newFindingCards returns the findings of the last trace, then those that only earlier ones have.
+// newFindingCards returns a card for each finding of the last trace, then for those that only earlier traces have.
+// Cards that are Settled are moved to the end.
 func newFindingCards(traces []Trace, run verdict.Run) (cards []findingCard) {
 	findingsOf := func(t Trace) []verdict.Finding {
 		return slices.DeleteFunc(slices.Clone(t.Record.Findings), func(f verdict.Finding) bool { return f.Path != run.Path || f.Run != run.Number })
