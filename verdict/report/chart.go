@@ -117,7 +117,8 @@ func countsByPlace(r *verdict.Index, series verdict.Series, metric string, where
 		if !known {
 			continue
 		}
-		counts, sum := make(map[verdict.Place]float64), 0.0
+		counts := make(map[verdict.Place]float64)
+		sum := 0.0
 		for _, f := range facts {
 			counts[f.Place] += f.Count
 			sum += f.Count

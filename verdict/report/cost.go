@@ -170,7 +170,8 @@ func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
 	}
 	values := make(map[point][]float64)
 	for _, s := range series.Samples {
-		if p := (point{s.Metric, s.At}); valid[s.Run] && hasCombined[s.Metric] == (s.Run == 0) {
+		p := point{s.Metric, s.At}
+		if valid[s.Run] && hasCombined[s.Metric] == (s.Run == 0) {
 			values[p] = append(values[p], s.Value)
 		}
 	}

@@ -251,7 +251,9 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 		},
 	}}
 	if rows != nil {
-		withControls := slices.DeleteFunc(slices.Clone(columns), func(c column[inbox.Baseline]) bool { return c.Of.Controls == nil })
+		withControls := slices.DeleteFunc(slices.Clone(columns), func(c column[inbox.Baseline]) bool {
+			return c.Of.Controls == nil
+		})
 		controls.Tables = []grid{sideBySide("Rates and controls", withControls, rows)}
 		sections = append(sections, controls)
 	}
@@ -432,7 +434,10 @@ func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Samp
 			}
 		}
 	}
-	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", lastSecond), metric: title, maxValue: maxValue}
+	c := curve{
+		Title: title, First: "0 s", Last: verdict.FormatValue("time", lastSecond),
+		metric: title, maxValue: maxValue,
+	}
 	for i, run := range runs {
 		line := curveLine{Name: run.Name, Number: i}
 		peak := 0.0

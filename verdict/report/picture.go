@@ -281,7 +281,8 @@ func drawCostChart(c costChart) *plot.Plot {
 	p := newPlot(title, names, 100)
 	p.NominalX(names...) // restore the names that newPlot truncated, because this picture is wide
 	p.Y.Padding = 0
-	x, shift := -1.0, 0.0
+	x := -1.0
+	shift := 0.0
 	if len(names) < len(c.Bars) {
 		shift = 0.2
 	}

@@ -120,7 +120,8 @@ func newTracedSeries(traces []Trace, run verdict.Run, sites []verdict.CallSite) 
 		s.Title = "Bytes processed in total, by call site"
 	}
 	for _, t := range traces {
-		if headline := t.Record.Headline(run.Path); len(traces) == 1 {
+		headline := t.Record.Headline(run.Path)
+		if len(traces) == 1 {
 			s.Headlines = []string{headline}
 		} else if headline != "" {
 			s.Headlines = append(s.Headlines, "["+t.Name+"] "+headline)
