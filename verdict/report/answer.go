@@ -363,14 +363,14 @@ func leadText(run *verdict.Index) string {
 		subject = "In " + most.Scenario + ", the " + most.Path + " path"
 	}
 	text := fmt.Sprintf("%s decodes each message %s and hashes it %s.",
-		subject, formatTimes(most.decodes), formatTimes(most.hashes))
+		subject, formatHowOften(most.decodes), formatHowOften(most.hashes))
 	if least.Path != most.Path {
-		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), formatTimes(least.decodes), formatTimes(least.hashes))
+		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), formatHowOften(least.decodes), formatHowOften(least.hashes))
 	}
 	return text
 }
 
-func formatTimes(n float64) string {
+func formatHowOften(n float64) string {
 	switch text := formatCount(n); text {
 	case "1":
 		return "once"

@@ -229,7 +229,7 @@ func byteChangeOf(bytes []float64, bars []siteBar) byteChange {
 }
 
 // stacksOf returns the three call stacks with the most bytes in each trace, starting with the last trace. A stack that
-// occurs in several traces is returned only with the figures of the last of those traces.
+// is among those three in several traces is returned only with the figures of the last of those traces.
 func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 	shown := make(map[string]bool) // keyed by function names, because line numbers change between traces
 	for i, chains := range slices.Backward(byTrace) {
