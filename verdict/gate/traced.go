@@ -14,24 +14,23 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Traced is the work per message in an earlier trace. A limit that has this field fails whenever a comparison
-// of the run with that trace would fail.
+// Traced records the work per message, that is the count and bytes of one kind of event, in an earlier trace.
+// A limit with a Traced fails whenever a comparison of the run with that trace would fail.
 type Traced struct {
 	Count  *Number
-	Steady *Number // the count without its dependence on sizes, buffer growth and scheduling
+	Steady *Number // Count, adjusted so that it does not depend on sizes, buffer growth or scheduling
 	Bytes  *Number
 	Size   *Number // size of one message, in bytes
 	Stacks *Number // number of call stacks that copy, per message; optional
-	From   string  // origin of Size: "declared", "copies", or absent
+	From   string  // how Size was found: "declared" by b.SetBytes, inferred from "copies", or absent
 
-	// These optional numbers are parts of Count. See [verdict.Fact].
-	HandWritten *Number
-	Delegated   *Number
+	HandWritten *Number // the part of Count that is the program's own hand-written codecs and hashes; optional
+	Delegated   *Number // the part of Count that is other codecs and hashes, called by hand-written ones; optional
 
 	node *yaml.Node `yaml:"-"` // Ratchet finds the positions of the fields here
 }
 
-// UnmarshalYAML reads the figures and keeps their positions.
+// UnmarshalYAML reads the fields of t, and keeps their positions in the file.
 func (t *Traced) UnmarshalYAML(n *yaml.Node) error {
 	type tracedFields Traced // lacks UnmarshalYAML, so Load does not recurse
 	t.node = n
@@ -67,28 +66,28 @@ func (l *Limit) checkTraced() string {
 	return ""
 }
 
-// worksOf returns the work for an event in each run of a series.
-func worksOf(x *verdict.Index, series verdict.Series, kind event.Kind, where verdict.Where) (all []rule.Work) {
+// seriesWorkPerRun returns the work for one kind of event in each run of series.
+func seriesWorkPerRun(x *verdict.Index, series verdict.Series, kind event.Kind, where verdict.Where) (all []rule.Work) {
 	for _, run := range x.RunsOf(series) {
 		all = append(all, evidence.WorkOf(x, run, kind, where))
 	}
 	return all
 }
 
-// works returns the work for r's event, node and site in each run of its series.
-func (r *Result) works(x *verdict.Index) []rule.Work {
-	return worksOf(x, r.Series, event.CountedBy(r.Metric), verdict.Where{Node: r.Node, Site: r.Site})
+// workPerRun returns the work for r's event, node and site in each run of its series.
+func (r *Result) workPerRun(x *verdict.Index) []rule.Work {
+	return seriesWorkPerRun(x, r.Series, event.CountedBy(r.Metric), verdict.Where{Node: r.Node, Site: r.Site})
 }
 
-// judgeTraced compares the figure that r names with l.Traced, and stores the outcome in r.
-func (r *Result) judgeTraced(l Limit, s *subject) {
+// judgeTraced compares the work for r's event, node and site with l.Traced, and stores the outcome in r.
+func (r *Result) judgeTraced(l Limit, s *judgeState) {
 	if !s.run.HasUnits() {
 		r.Status, r.Cause = NotKnown, "the limit is for a trace of format 2 or later, and the run is none"
 		return
 	}
 	kind := event.CountedBy(r.Metric)
 	before := l.Traced.work()
-	works := r.works(s.run)
+	works := r.workPerRun(s.run)
 	worst := works[0]
 	risenMeasure := rule.Unchanged
 	for _, w := range works {
@@ -107,18 +106,18 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 	}
 
 	formatCount := func(v float64) string { return verdict.FormatValue(r.Metric, roundToTwoDecimals(v)) }
-	_, high := rule.ByteRange(before, worst)
+	_, maxBytes := rule.ByteRange(before, worst)
 	r.Runs = len(works)
 	r.Value = new(roundToTwoDecimals(risenMeasure.Of(worst.Amount)))
 	switch risenMeasure {
 	case rule.Unchanged:
 		r.Status = Holds
-		r.Allowed = fmt.Sprintf("at most %s steady, and %s", formatCount(before.Steady), verdict.FormatValue("bytes", high))
+		r.Allowed = fmt.Sprintf("at most %s steady, and %s", formatCount(before.Steady), verdict.FormatValue("bytes", maxBytes))
 		return
 	case rule.ByBytes:
 		r.Metric = kind.BytesMetric()
 		r.writtenMetric = ""
-		r.Allowed = "at most " + verdict.FormatValue(r.Metric, high)
+		r.Allowed = "at most " + verdict.FormatValue(r.Metric, maxBytes)
 	default:
 		r.Allowed = "at most " + formatCount(risenMeasure.Of(before.Amount))
 	}
@@ -161,7 +160,7 @@ func initialTracedBound(x *verdict.Index, series verdict.Series, metric string) 
 	if !kind.IsKnown() || !x.HasUnits() {
 		return ""
 	}
-	w := maxWork(worksOf(x, series, kind, verdict.Where{}))
+	w := maxWork(seriesWorkPerRun(x, series, kind, verdict.Where{}))
 	if w.Count < countPrecision && w.Steady < countPrecision && kind != event.Copy {
 		return ""
 	}

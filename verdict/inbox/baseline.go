@@ -12,11 +12,12 @@ import (
 const (
 	KindBaseline  = "msgpath-inbox-baseline"
 	KindSustained = "msgpath-inbox-sustained"
-	kindPublished = "nestarc-inbox-local-baseline"
+	kindPublished = "nestarc-inbox-local-baseline" // written by @nestarc/inbox, a transactional inbox for Node.js
 )
 
-// Baseline is one run of msgpath bench inbox: a few hundred messages are accepted, and then
-// handled.
+// Baseline is one run of msgpath bench inbox, in which the inbox first accepts a few hundred messages and then runs
+// their handlers. A receipt is the inbox's record of an accepted message, and an effect is a row that a handler
+// commits.
 type Baseline struct {
 	Kind           string             `json:"kind" jsonschema:"marks the document: msgpath-inbox-baseline"`
 	MeasuredAt     time.Time          `json:"measuredAt" jsonschema:"end of the run"`
@@ -107,7 +108,7 @@ type Control struct {
 	LeastGain float64  `json:"leastGain,omitempty" jsonschema:"minimum speedup over the control; absent without a goal"`
 }
 
-// Missed reports whether c has a goal that the inbox did not reach.
+// Missed reports whether the inbox's speedup over the simpler implementation is below the goal, c.LeastGain.
 func (c Control) Missed() bool { return c.Measured.PerSecond < c.LeastGain*c.Simpler.PerSecond }
 
 // MissedGoals describes each control whose goal was missed. A missed goal leaves the run valid.

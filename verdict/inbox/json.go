@@ -13,7 +13,7 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// Results are the runs of one or several files, in their order.
+// Results are the runs read from one or more files, in the order of the files.
 type Results struct {
 	Baseline  []Baseline
 	Sustained []Sustained
@@ -71,7 +71,7 @@ func Schema[Run Baseline | Sustained]() ([]byte, error) {
 	return append(text, '\n'), nil
 }
 
-// schemaOf returns the schema of one run. No number in a result is negative.
+// schemaOf returns the schema of one run, which rejects negative numbers.
 func schemaOf[Run Baseline | Sustained]() (*jsonschema.Schema, error) {
 	integer := &jsonschema.Schema{Type: "integer", Minimum: new(0.0)}
 	number := &jsonschema.Schema{Type: "number", Minimum: new(0.0)}
@@ -124,7 +124,7 @@ func readRuns[Run Baseline | Sustained](text []byte) (runs []Run, err error) {
 	return runs, err
 }
 
-// Write uses these patterns to remove line breaks within samples, so that people and git can compare two files.
+// Write uses these patterns to put each [Sample] on one line, so that two files are easy to compare.
 var (
 	sampleListPattern      = regexp.MustCompile(`"samples": \[[^\]]*\]`)
 	sampleLineBreakPattern = regexp.MustCompile(`\n +(["}])`)

@@ -15,8 +15,8 @@ var (
 	publishedSustained []byte
 )
 
-// Published returns the figures that were published for @nestarc/inbox: two runs of each
-// benchmark. The sustained runs were published only as tables of rounded figures, so they have no samples.
+// Published returns the results that were published for @nestarc/inbox, a transactional inbox for Node.js: two runs
+// of each benchmark. The sustained runs were published only as tables of rounded figures, so they have no samples.
 func Published() Results {
 	baseline, err := Read(publishedBaseline)
 	if err != nil {

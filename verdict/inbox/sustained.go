@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Sustained is one run of msgpath bench sustained: messages keep coming, for a while faster
-// than they are handled.
+// Sustained is one run of msgpath bench sustained, in which messages arrive on a schedule, for a while faster than the
+// inbox handles them. A receipt is the inbox's record of an accepted message, and an effect is a row that a handler
+// commits.
 type Sustained struct {
 	Kind           string            `json:"kind" jsonschema:"marks the document: msgpath-inbox-sustained"`
 	MeasuredAt     time.Time         `json:"measuredAt" jsonschema:"end of the run"`
@@ -45,9 +46,9 @@ type SustainedMetadata struct {
 
 // Names of scenarios that every Sustained of msgpath has.
 const (
-	PublishedSchedule = "published_schedule" // rates of the published runs
-	Burst             = "burst"              // 1.5 times the drain rate, round-robin
-	BurstInOrder      = "burst_in_order"     // the rate of Burst, first-in-first-out
+	PublishedSchedule = "published_schedule" // the message rates of the runs published for @nestarc/inbox
+	Burst             = "burst"              // 1.5 times Sustained.DrainPerSecond, handled in RoundRobin order
+	BurstInOrder      = "burst_in_order"     // the same rate as Burst, handled in FirstInFirstOut order
 )
 
 // Values of Load.Order.
@@ -89,7 +90,7 @@ type Phase struct {
 	PerSecond float64 `json:"perSecond" jsonschema:"messages in a second"`
 }
 
-// Tenant has the completions and latency of one tenant.
+// Tenant holds the number of completed messages of one tenant, and their latency.
 type Tenant struct {
 	Completed    int     `json:"completed" jsonschema:"completed messages"`
 	CompletionMs Latency `json:"completionMs" jsonschema:"time from acceptance to completion"`

@@ -19,7 +19,7 @@ var (
 // scanConfig consumes a line of the form "key: value".
 func (s *scanner) scanConfig(line string) {
 	if goos := goosLine.FindString(line); goos != "" {
-		line = goos // drop an unterminated log that precedes it
+		line = goos // drop program output that precedes it on the same line
 	}
 	m := configLine.FindStringSubmatch(line)
 	if m == nil {
@@ -50,20 +50,21 @@ func (s *scanner) scanConfig(line string) {
 	b.config[key] = value
 }
 
-// applyHeader makes the header read so far that of the current binary. A header that follows benchmarks belongs to
-// the next binary, so applyHeader then finishes the current one first.
+// applyHeader assigns s.partialHeader to the current test binary. If that binary has already printed benchmarks, the
+// header belongs to the next binary, so applyHeader first finishes the current one.
 func (s *scanner) applyHeader() {
 	b := &s.binary
-	if b.isFromGoTest && b.header.goarch != "" && (b.pending.isPadded || b.hasCertainResult) {
+	if b.isFromGoTest && b.header.goarch != "" && (b.pending.isPadded || b.hasDefiniteResult) {
 		s.finishWithoutStatus()
 	}
 	b.header = s.partialHeader
 	b.isFromGoTest = b.isFromGoTest || s.partialHeader.pkg != ""
 }
 
-// copyConfig copies the configuration of b into to. In a bare file, every "key: value" line is configuration.
-// In the output of go test, such a line is taken for a log unless its position or its value shows otherwise.
-func (b *binary) copyConfig(to map[string]string, isBareFile bool) {
+// copyConfig copies the "key: value" lines of b into to, except pkg. A bare file, which has results but no other
+// output of go test, has only configuration in such lines. In the output of go test they may be the program's logs,
+// so copyConfig keeps only goos, goarch, cpu, a Go version and a commit hash.
+func (b *binaryOutput) copyConfig(to map[string]string, isBareFile bool) {
 	for key, value := range b.config {
 		replacesHeader := b.header.goarch == "" && (key == "goos" || key == "goarch" || key == "cpu")
 		if key != "pkg" && (isBareFile || replacesHeader || key == "go" || key == "commit" && commitHash.MatchString(value)) {
@@ -77,10 +78,10 @@ func (b *binary) copyConfig(to map[string]string, isBareFile bool) {
 	}
 }
 
-// unitLine is not anchored, because a benchmark may print the line right after go test has printed its name.
+// unitLine is not anchored, because a benchmark may print its Unit line on the line that go test began with its name.
 var unitLine = regexp.MustCompile(`(?:^|\s)Unit\s+(\S+)(?:\s+\S+=\S+)*?\s+better=(higher|lower)(?:\s|$)`)
 
-// scanUnit notes the direction that a line such as "Unit hit-ratio better=higher" declares.
+// scanUnit records whether higher or lower is better for a unit, from a line such as "Unit hit-ratio better=higher".
 func (s *scanner) scanUnit(line string) {
 	if !strings.Contains(line, "better=") {
 		return

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Output is the benchmark data in a text. It has neither Results nor Failures if the text is neither
-// the output of go test nor a file of results.
+// Output is the benchmark data that [Parse] found in a text. Results and Failures are both empty if the text is
+// neither the output of go test nor a file of results.
 type Output struct {
 	Results  []Result
 	Failures []Failure         // failures that no Result.Invalid reports
 	Config   map[string]string // goos, cpu and other configuration lines, except pkg
-	Better   map[string]string // "higher" or "lower" for each unit that a Unit line declares
+	Better   map[string]string // "higher" or "lower" by unit, from lines such as "Unit hit-ratio better=higher"
 }
 
 // Result is one benchmark line.
@@ -23,7 +23,9 @@ type Result struct {
 	Values     []Value
 	Invalid    string // why the test binary did not finish; empty if it did
 
-	mayBeLog bool // the line is well-formed, but go test would not have printed it in this form or place
+	// mayBeLog is set if the line parses as a result, but go test would not have printed it in this form or place.
+	// The program under test may have logged it.
+	mayBeLog bool
 }
 
 // Value is a measurement with its unit as printed.

@@ -75,7 +75,7 @@ func (d *demux) open(pkg string) *stream {
 	if d.byPackage == nil {
 		d.byPackage = make(map[string]*stream)
 	}
-	s := &stream{scanner: scanner{out: d.out, pkg: pkg, binary: binary{isFromGoTest: true}}}
+	s := &stream{scanner: scanner{out: d.out, pkg: pkg, binary: binaryOutput{isFromGoTest: true}}}
 	d.byPackage[pkg] = s
 	d.streams = append(d.streams, s)
 	return s

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// ErrNotNumber is wrapped by the error for a cell that is not a number with either decimal mark.
+// ErrNotNumber is wrapped by the error for a cell that is not a number, whether the decimal mark is "." or ",".
 var ErrNotNumber = errors.New("not a number")
 
 // Notation is how a table writes numbers. Without it, "2.000" could mean two or two thousand.
 type Notation struct {
-	decimalMark      string // "." or ","; empty if no cell decides it
+	decimalMark      string // "." or ","; empty if no cell shows which it is
 	isCommaSeparated bool
 }
 
@@ -44,8 +44,8 @@ func parseNumber(cell, decimalMark string) (float64, bool) {
 	return v, err == nil
 }
 
-// Notation infers the table's decimal mark from those cells of the given columns that are a number with only one
-// of the two marks. It returns an error if such cells disagree.
+// Notation infers the table's decimal mark from the given columns. A cell such as "1.5" shows the mark, because it is
+// a number with only one of "." and ","; "2.000" does not. Notation returns an error if two cells show different marks.
 func (t *Table) Notation(columns []int) (Notation, error) {
 	n := Notation{isCommaSeparated: t.delimiter == ','}
 	decidingCell := ""
