@@ -26,7 +26,8 @@ func (s *scanner) scanConfig(line string) {
 		return
 	}
 	key, value := m[1], strings.TrimPrefix(line, m[0])
-	b, h := &s.binary, &s.partialHeader
+	b := &s.binary
+	h := &s.partialHeader
 	switch {
 	case key == "go" && !goVersion.MatchString(value): // a message of the go command
 		return

@@ -40,7 +40,8 @@ type Failure struct{ Package, Name, Reason string }
 // Parse reads text with LF line endings. A malformed result is an error with its line number.
 func Parse(text string) (Output, error) {
 	out := Output{Config: make(map[string]string), Better: make(map[string]string)}
-	plain, events := scanner{out: &out}, demux{out: &out}
+	plain := scanner{out: &out}
+	events := demux{out: &out}
 	lineNumber := 0
 	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) { // web pages have no-break spaces
 		lineNumber++
