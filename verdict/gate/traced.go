@@ -112,7 +112,8 @@ func (r *Result) judgeTraced(l Limit, s *judgeState) {
 	switch risenMeasure {
 	case rule.Unchanged:
 		r.Status = Holds
-		r.Allowed = fmt.Sprintf("at most %s steady, and %s", formatCount(before.Steady), verdict.FormatValue("bytes", maxBytes))
+		r.Allowed = fmt.Sprintf("at most %s steady, and %s",
+			formatCount(before.Steady), verdict.FormatValue("bytes", maxBytes))
 		return
 	case rule.ByBytes:
 		r.Metric = kind.BytesMetric()
