@@ -1,4 +1,4 @@
-// Command msgpath-check is msgpath check as a program of its own. It links neither libp2p nor a
+// Command msgpath-check is the subcommand "msgpath check" as a standalone program. It links neither libp2p nor a
 // database, so it installs quickly in CI.
 package main
 

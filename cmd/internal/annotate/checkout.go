@@ -23,7 +23,7 @@ type location struct {
 // checkout is a working tree and the Go modules in it.
 type checkout struct {
 	root             string
-	currentModuleDir string            // directory of the module around the working directory
+	currentModuleDir string            // directory of the module that contains the working directory
 	modules          map[string]string // module paths by directory
 }
 
@@ -71,8 +71,8 @@ func (c checkout) locate(lines []string) (found []location) {
 	return found
 }
 
-// findFile returns the repository-relative name of a file that is named relative to the main module, or by its import
-// path. It returns "" unless the file is in the current module or in exactly one other.
+// findFile returns the path of a file relative to the repository. name is relative to a module, or begins with the
+// module's path. findFile returns "" unless the file is in the current module or in exactly one other.
 func (c checkout) findFile(name string) string {
 	if file := c.relative(filepath.Join(c.currentModuleDir, name)); file != "" {
 		return file
@@ -89,7 +89,7 @@ func (c checkout) findFile(name string) string {
 	return found[0]
 }
 
-// relative returns the name of a file within the repository, or "" if there is no such file.
+// relative returns the path of the file name relative to the repository, or "" if it is not a regular file in there.
 func (c checkout) relative(name string) string {
 	absolute, err := gotree.RealPath(name)
 	if err != nil {

@@ -11,13 +11,13 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// An Output writes the comparisons of one command.
+// An Output writes the result of a comparison for a command such as msgpath check.
 type Output struct {
 	Title    string      // title of the annotations, such as "msgpath check"
-	Accepted accept.List // how the project's settings file writes its list of accepted findings
+	Accepted accept.List // layout of the list "accept" in the project's settings file
 }
 
-// Write writes a comparison in a format, which is a value of --format.
+// Write writes the comparison r to w. format is a value of the flag --format.
 func (o Output) Write(w io.Writer, format string, r diff.Result) error {
 	switch format {
 	case "github":
@@ -51,14 +51,14 @@ func (o Output) Write(w io.Writer, format string, r diff.Result) error {
 
 // addSummary appends Markdown to the GitHub job summary, if there is one. A failure is only a warning, because
 // the annotations and the exit code still give the verdict.
-func (c *commands) addSummary(title string, write func(io.Writer) error) {
+func (c *workflowCommands) addSummary(title string, write func(io.Writer) error) {
 	name := os.Getenv("GITHUB_STEP_SUMMARY")
 	if name == "" {
 		return
 	}
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err == nil {
-		_, err = io.WriteString(file, "\n### "+title+"\n\n") // the empty line ends what the step has written before
+		_, err = io.WriteString(file, "\n### "+title+"\n\n") // the empty line separates the heading from earlier output
 		err = errors.Join(err, write(file), file.Close())
 	}
 	if err != nil {

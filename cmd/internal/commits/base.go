@@ -54,11 +54,12 @@ func mainRemote(branches []branch) string {
 	return "origin"
 }
 
-// MergeBase returns the commit at which HEAD left the default branch, and that branch's name.
+// MergeBase returns the commit at which HEAD branched off the default branch, and that branch's name.
 // The default branch is the HEAD of the [mainRemote], or else main, master or trunk.
 //
 // The local branch and its copy on the [mainRemote] may each be out of date, so the result is the latest commit that
-// HEAD shares with either. If the default branch is checked out, the change consists of its unpushed commits.
+// HEAD shares with either. If the default branch itself is checked out, only the remote's copy is used, so that
+// unpushed commits count as part of the user's change.
 func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err error) {
 	branches, err := listBranches(ctx, w.Top)
 	if err != nil {
@@ -79,8 +80,8 @@ func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err err
 		}
 	}
 	candidates := []string{remoteDefault, "main", "master", "trunk"}
-	// If there is no other branch, take the current one for the default, but only if there are uncommitted changes.
-	// A clean checkout may be the one branch that CI has fetched for a pull request.
+	// If there is no other branch, treat the current one as the default, but only if there are uncommitted changes.
+	// Without any, this may be a CI checkout that has only the branch of a pull request.
 	if len(refsByName) == 0 && len(w.edited)+len(w.untracked) > 0 {
 		candidates = append(candidates, current)
 	}
@@ -95,7 +96,7 @@ func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err err
 		refsByName[name] = []string{"HEAD"}
 	}
 	refs := refsByName[name]
-	if name == current && refs[0] != "HEAD" { // name the remote's copy, since the local branch is HEAD itself
+	if name == current && refs[0] != "HEAD" { // report origin/main rather than main, which is HEAD itself
 		name = remote + "/" + name
 	}
 	hash, err = command.Text(ctx, w.Top, nil, append([]string{"git", "merge-base", "HEAD"}, refs...)...)
@@ -105,8 +106,8 @@ func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err err
 	return hash, name, err
 }
 
-// Unshallow returns the command that fetches the history and the branches that the repository
-// lacks, or "" if it is not a shallow clone.
+// Unshallow returns a shell command with which the user can fetch the history and the branches that a shallow clone
+// lacks. It returns "" if the repository is not shallow.
 func (w *WorkingTree) Unshallow(ctx context.Context) string {
 	if shallow, _ := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--is-shallow-repository"); shallow != "true" {
 		return ""

@@ -11,9 +11,9 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// isolatingConfig turns off the settings with which git would leave files out, run the user's
-// hooks, or write into the repository although it was given a temporary index. An LFS file that cannot be
-// downloaded stays a pointer, as in a clone without LFS.
+// isolatingConfig overrides the user's git settings that would make a checkout omit files, run hooks, or write into
+// the repository despite a temporary index. It also leaves an LFS file that cannot be downloaded as a pointer file,
+// as a clone without LFS does.
 var isolatingConfig = []string{
 	"-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false", "-c", "core.fsmonitor=false",
 	"-c", "submodule.recurse=false", "-c", "core.hooksPath=" + os.DevNull, "-c", "lfs.skipDownloadErrors=true",
@@ -22,7 +22,7 @@ var isolatingConfig = []string{
 // maxPathsPerCommand keeps a command line within the length limits of all systems.
 const maxPathsPerCommand = 100
 
-// Checkout writes the files of a commit, and of its submodules, into the absolute directory tree.
+// Checkout writes the files of a commit, and of its submodules, into the directory tree, an absolute path.
 // top is the root of the repository's working tree. A submodule that was never cloned stays empty.
 func Checkout(ctx context.Context, top, commit, tree string) error {
 	gitDir, err := command.Text(ctx, top, nil, "git", "rev-parse", "--absolute-git-dir")
@@ -34,9 +34,11 @@ func Checkout(ctx context.Context, top, commit, tree string) error {
 
 func everyPath(string) bool { return true }
 
-// withOwnIndex returns a function that runs git with tree as its working tree and with a temporary index, and a
-// function that removes that index.
-func withOwnIndex(ctx context.Context, gitDir, tree string) (git func(args ...string) ([]byte, error), remove func(), err error) {
+// gitWithTempIndex returns a function that runs git with the directory tree as its working tree and with a temporary
+// index, and a function that removes that index.
+func gitWithTempIndex(
+	ctx context.Context, gitDir, tree string,
+) (git func(args ...string) ([]byte, error), remove func(), err error) {
 	scratch, err := os.MkdirTemp("", "msgpath-index-")
 	if err != nil {
 		return nil, nil, err
@@ -53,7 +55,7 @@ func checkout(ctx context.Context, gitDir, top, commit, tree string, wanted func
 	if err := os.MkdirAll(tree, 0o755); err != nil {
 		return err
 	}
-	git, remove, err := withOwnIndex(ctx, gitDir, tree)
+	git, remove, err := gitWithTempIndex(ctx, gitDir, tree)
 	if err != nil {
 		return err
 	}
@@ -96,7 +98,7 @@ func submoduleError(err error, top, path, commit string) error {
 
 func checkoutSubmodule(ctx context.Context, gitDir, top, path, commit, tree string) error {
 	dir := filepath.Join(top, path)
-	// If the change has removed the submodule, its repository is still under .git/modules.
+	// If the submodule was removed from the working tree, its repository is still under .git/modules.
 	for _, candidate := range []string{filepath.Join(dir, ".git"), filepath.Join(gitDir, "modules", path)} {
 		if submoduleGitDir, err := command.Text(ctx, tree, nil,
 			"git", "rev-parse", "--resolve-git-dir", candidate); err == nil {

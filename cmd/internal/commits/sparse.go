@@ -45,7 +45,7 @@ func (w *WorkingTree) sparseIndexOf(ctx context.Context, commit string) ([]strin
 		return nil, err
 	}
 	defer os.RemoveAll(tree)
-	git, remove, err := withOwnIndex(ctx, gitDir, tree)
+	git, remove, err := gitWithTempIndex(ctx, gitDir, tree)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (w *WorkingTree) sparseIndexOf(ctx context.Context, commit string) ([]strin
 	if _, err := git("read-tree", commit); err != nil {
 		return nil, err
 	}
-	// Merging the commit with itself applies the patterns, and neither writes nor downloads a file.
+	// Merging the commit with itself makes git apply the sparse patterns to the index. It writes and downloads no file.
 	if _, err := git("-c", "core.sparseCheckout=true", "-c", "index.sparse=false", "read-tree", "-m", "-u", commit); err != nil {
 		return nil, err
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// Undo returns an overlay that makes the working tree look like commit. Its keys are the absolute names of the files
-// that may differ. A value names a file with the commit's content, or is "" if the commit lacks the file. Undo writes
-// those files below scratch, which must be an empty directory.
+// Undo returns an overlay, as for go build -overlay, that makes the working tree look like commit. Its keys are the
+// absolute names of the files that may differ. Each value is the name of a file with the commit's content, or "" if the
+// commit lacks the file. Undo writes those files below scratch, which must be an empty directory.
 //
-// Only those files come from git. So ignored files stay, a sparse checkout stays sparse, and no unchanged
-// file is downloaded from a partial clone's remote or an LFS server.
+// Undo checks out only the files that may differ. So the overlay leaves ignored files in place, a sparse checkout stays
+// sparse, and no unchanged file is downloaded from a partial clone's remote or an LFS server.
 func (w *WorkingTree) Undo(ctx context.Context, commit, scratch string) (map[string]string, error) {
 	paths, err := w.pathsChangedSince(ctx, commit)
 	if err != nil {
@@ -72,8 +72,8 @@ func (w *WorkingTree) pathsChangedSince(ctx context.Context, commit string) ([]s
 	return slices.Compact(paths), nil
 }
 
-// undoSubmodule calls Undo inside the submodule at the path name, if both the working tree and commit have it. The
-// submodule thus keeps the files that it ignores. For any other path undoSubmodule returns nil.
+// undoSubmodule calls Undo inside the submodule at the path name, so that the files that the submodule ignores stay
+// in place. It returns nil unless name is a submodule both in the working tree and in commit.
 func (w *WorkingTree) undoSubmodule(ctx context.Context, commit, name, scratch string) (map[string]string, error) {
 	dir := filepath.Join(w.Top, name)
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() || !exists(filepath.Join(dir, ".git")) {
@@ -99,7 +99,8 @@ func (w *WorkingTree) undoSubmodule(ctx context.Context, commit, name, scratch s
 	return overlay, nil
 }
 
-// addFiles adds the files below tree, a partial checkout of a commit, to overlay.
+// addFiles adds the files below the directory tree to overlay, each as the replacement of the file with the same
+// relative path in the working tree.
 func (w *WorkingTree) addFiles(overlay map[string]string, tree string) {
 	links := make(map[string]string) // targets of symbolic links, as paths in the working tree
 	for file := range filesBelow(tree) {
@@ -137,7 +138,7 @@ func filesBelow(root string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		_ = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 			switch {
-			case err != nil: // the path does not exist, or the go command cannot read it either
+			case err != nil: // skip a path that does not exist, or that the go command could not read either
 			case entry.Name() == ".git" && entry.IsDir():
 				return filepath.SkipDir
 			case entry.Name() != ".git" && !entry.IsDir() && !yield(name):

@@ -15,8 +15,8 @@ import (
 // LastTested is the latest release of Go that msgpath was tested with. It is a variable so that tests can lower it.
 var LastTested = instrument.Newest
 
-// Major returns a release such as go1.27 for a value of GOVERSION, or "" if it names none.
-// Distributions add words after the release, and a development build has a word before it.
+// Major returns the major release, such as go1.27, that a value of GOVERSION names, or "" if it names none.
+// The value may have several words: distributions add some after the release, and a development build has one before.
 func Major(goVersion string) string {
 	words := strings.Fields(goVersion)
 	if at := slices.IndexFunc(words, version.IsValid); at >= 0 {
@@ -31,11 +31,11 @@ func IsUntested(goVersion string) bool {
 	return release == "" || version.Compare(release, LastTested) > 0
 }
 
-// Remedy is the advice for a failure that an untested release has caused.
+// Remedy returns the advice to print when an untested release of Go has caused a failure.
 func Remedy() string { return "upgrade msgpath, or set GOTOOLCHAIN=" + LastTested + ".0" }
 
-// Explain adds [Remedy] to loadErr, a failure to read packages, if the go command in dir is an untested release.
-// The advice is worded as a condition, because such a failure does not show whether the user's code is at fault.
+// Explain adds [Remedy] to loadErr, an error from loading packages, if the go command in dir is an untested release.
+// The advice begins with "if this code builds", because the user's code may be at fault instead of the release.
 func Explain(ctx context.Context, dir string, loadErr error) error {
 	release, err := command.Text(ctx, dir, nil, "go", "env", "GOVERSION")
 	if err != nil || !IsUntested(release) {

@@ -15,8 +15,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// WriteBenchmarks writes a Go benchmark line for each valid run of a trace, for benchstat. An op
-// is a message. A run that declares no messages is written as one op with the run's totals.
+// WriteBenchmarks writes a Go benchmark line for each valid run of a trace, for benchstat. Each message counts as one
+// op. A run without a number of messages is written as a single op with the run's totals.
 func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 	var text strings.Builder
 	for _, line := range [][2]string{{"goos", r.Environment["goos"]}, {"goarch", r.Environment["goarch"]}, {"pkg", strings.TrimSuffix(r.Settings["program"], ".test")}} {
@@ -31,12 +31,12 @@ func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 			continue
 		}
 		count, bytes := make(map[string]float64), make(map[string]float64)
-		unsized := make(map[string]bool)
+		sizeUnknown := make(map[string]bool)
 		for _, c := range r.Chains {
 			if c.Series == run.Series && c.Run == run.Number {
 				count[c.Event] += c.Count
 				bytes[c.Event] += c.Bytes
-				unsized[c.Event] = unsized[c.Event] || rule.IsUnsized(event.Of(c.Event), c.Count, c.Bytes)
+				sizeUnknown[c.Event] = sizeUnknown[c.Event] || rule.IsUnsized(event.Of(c.Event), c.Count, c.Bytes)
 			}
 		}
 		name := run.Path
@@ -48,7 +48,7 @@ func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 		for i, event := range verdict.Events {
 			if slices.Contains(run.Counted, event) && (count[event] > 0 || slices.Contains(verdict.CounterEvents, event)) {
 				fmt.Fprintf(&text, "\t%.6g %s", count[event], unit.Replace(metrics[i]))
-				if !unsized[event] {
+				if !sizeUnknown[event] {
 					fmt.Fprintf(&text, "\t%.0f %s", bytes[event], unit.Replace(metrics[len(verdict.Events)+i]))
 				}
 			}

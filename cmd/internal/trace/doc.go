@@ -5,7 +5,7 @@
 // This package runs the go command and reads the [Settings]. On a release of Go that is newer
 // than msgpath, [Verify] tests the instrumentation first. These packages do the rest:
 //
-//   - instrument is the go command's -toolexec, which alters what the compiler reads.
-//   - recorder runs inside of the traced program and writes the trace.
+//   - instrument implements the go command's -toolexec program, which alters the source that the compiler reads.
+//   - recorder runs inside the traced program and writes the trace.
 //   - analysis reads a trace. Package verdict turns its result into a record.
 package trace

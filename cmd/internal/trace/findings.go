@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// MarkAccepted marks the findings that the settings accept.
+// MarkAccepted sets Accepted in each finding whose id is listed in s.Accept, and copies the reason given there.
 func (s Settings) MarkAccepted(findings []verdict.Finding) {
 	for i, f := range findings {
 		for _, a := range s.Accept {
@@ -22,9 +22,9 @@ func (s Settings) MarkAccepted(findings []verdict.Finding) {
 	}
 }
 
-// SourceLines returns the text of the source lines that a trace's findings name, keyed by the line's location. Since
-// format 3, a trace itself has the text of the program's own code. Other lines are read from disk, unless the
-// file is missing or has changed since the program started, in which case its lines may have moved.
+// SourceLines returns the text of the source lines that a trace's findings name, keyed by the line's location. A trace
+// in file format 3 or later contains these texts for the program's own code. Other lines are read from disk. They are
+// left out if the file is missing, or if it has changed since the program started, because its lines may have moved.
 func SourceLines(t *analysis.Trace) map[string]string {
 	wanted := make(map[string]bool)
 	texts := make(map[string]string)

@@ -11,9 +11,9 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
-// goCommand is the parsed arguments of the go command.
+// A goCommand holds the parsed arguments of the go command.
 type goCommand struct {
-	chdir []string // -C DIR, which must be the first flag, before or after name
+	chdir []string // the flag -C DIR, if any; it must be the first flag, before or after the subcommand
 	name  string   // the subcommand, such as build
 	rest  []string
 }
@@ -43,11 +43,11 @@ func (g goCommand) builds() bool {
 	return slices.Contains([]string{"build", "install", "run", "test"}, g.name)
 }
 
-// truncatingFlags name a file that the go command creates even with -n.
+// truncatingFlags are the flags whose value is a file that the go command creates or truncates even with -n.
 var truncatingFlags = []string{"coverprofile", "test.coverprofile", "debug-actiongraph", "debug-runtime-trace", "debug-trace"}
 
-// hasHarmlessDryRun reports whether a dry run with -n can run at the same time as g without truncating g's output.
-func (g goCommand) hasHarmlessDryRun(goflags string) bool {
+// canDryRunSafely reports whether a second copy of g with -n can run beside g without truncating a file that g writes.
+func (g goCommand) canDryRunSafely(goflags string) bool {
 	var args []string
 	for word := range strings.FieldsSeq(goflags) {
 		args = append(args, strings.TrimLeft(word, `'"`))

@@ -43,7 +43,7 @@ func TestNoDryRunBesideAnOutputFile(t *testing.T) {
 		{"test", "-mod=mod '-coverprofile=my files/c.out'", false},
 		{"build -debug-trace=build.json", "", false},
 	} {
-		if got := parseGo(strings.Fields(tt.args)).hasHarmlessDryRun(tt.flags); got != tt.want {
+		if got := parseGo(strings.Fields(tt.args)).canDryRunSafely(tt.flags); got != tt.want {
 			t.Errorf("%s with GOFLAGS=%s: got %v", tt.args, tt.flags, got)
 		}
 	}

@@ -17,18 +17,18 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
-// SettingsFile is the name under which a project commits its [Settings].
+// SettingsFile is the name of the file in a project's repository that holds its [Settings].
 const SettingsFile = "msgpath-trace.yaml"
 
 // Settings say what a project traces, and which findings it accepts.
 type Settings struct {
-	Per      string       // a function; each call of it counts as one message
-	Events   []string     // additional events, in the form of [instrument.Events]
+	Per      string       // name of a function; each call of it counts as one message
+	Events   []string     // more functions to trace, each as EVENT=PACKAGE.FUNCTION; see [instrument.Events]
 	MinBytes int          `yaml:"min-bytes"` // size of the smallest event to record; 0 means the default
 	Accept   []Acceptance // findings that are intended
 
-	Allocations string // "strict", the default, or "advisory"
-	Aliasing    string // "advisory", the default, or "strict"
+	Allocations string // "strict" (the default): more allocations fail msgpath check; "advisory": they do not
+	Aliasing    string // "advisory" (the default) or "strict"; see StrictAliasing
 	Tests       *bool  // false keeps msgpath check from running any test
 	Benchmarks  *bool  // if false, the verdict of msgpath check comes from the aliasing check alone
 
@@ -38,7 +38,7 @@ type Settings struct {
 // RunsBenchmarks reports whether msgpath check compares the project's benchmarks.
 func (s Settings) RunsBenchmarks() bool { return s.Benchmarks == nil || *s.Benchmarks }
 
-// StrictAliasing reports whether a finding that needs a review fails msgpath check.
+// StrictAliasing reports whether msgpath check fails on a finding of its aliasing check that only asks for a review.
 func (s Settings) StrictAliasing() bool { return s.Aliasing == "strict" }
 
 // TracesAs reports whether s and other produce the same traced programs.

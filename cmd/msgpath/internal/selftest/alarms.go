@@ -15,18 +15,18 @@ import (
 )
 
 // An A/A comparison compares runs of the same code, so a slowdown that it reports is a false alarm. The confidence
-// interval of the false-alarm rate is tested against two bounds. Showing that the rate is below diff's nominal rate
-// would take thousands of comparisons, so the nominal rate can only be refuted.
+// interval of the false-alarm rate is tested against two bounds. Showing that the rate is below the 1 % that diff aims
+// at would take thousands of comparisons. So the self-test only requires that it is not shown to be above 1 %.
 const (
 	nominalAlarmRate = 0.01 // the self-test fails if the whole interval is above this rate
 	maxAlarmRate     = 0.05 // the self-test passes only if the whole interval is below this rate
 )
 
-// While the interval contains both bounds, further comparisons are made in batches. After 400 comparisons
-// the interval is too narrow to contain both.
+// comparisonsPerBatch is how many more comparisons are made at a time while the confidence interval contains both
+// bounds, so that the test is undecided. After 400 comparisons the interval is too narrow to contain both.
 const comparisonsPerBatch = 100
 
-// alarms counts A/A comparisons, and those in which diff reported a count or a time as worse.
+// alarms counts the A/A comparisons that were made, and those in which diff reported a count or a time as worse.
 type alarms struct{ compared, countAlarms, timeAlarms int }
 
 func (a alarms) exitCode() int {
@@ -39,7 +39,7 @@ func (a alarms) exitCode() int {
 	return verdict.ExitOK
 }
 
-// runsPerComparison is six runs for each of the two sides, which alternate.
+// runsPerComparison is the number of runs in one comparison: six for each of the two sides, which take turns.
 const runsPerComparison = 12
 
 // maxComparisonsPerBench is how many comparisons take their runs from one invocation of msgpath bench.
@@ -68,7 +68,7 @@ func (s *selftest) runAAComparisons(ctx context.Context, a *alarms, n int, progr
 	return nil
 }
 
-// compare compares the even runs with the odd ones.
+// compare makes one A/A comparison, of the even-numbered runs in all with the odd-numbered ones, and adds it to a.
 func (a *alarms) compare(all verdict.Record) error {
 	for _, run := range all.Runs {
 		if run.Unusable != "" {
@@ -111,7 +111,7 @@ func (d beta) CDF(x float64) float64 { return mathx.BetaInc(min(max(x, 0), 1), d
 
 func (beta) Bounds() (low, high float64) { return 0, 1 }
 
-// detectsSlowdown reports whether diff fails once the times of after are a thousand times as long. This is the positive
+// detectsSlowdown multiplies the times in after by 1000, and reports whether diff then fails. This is the positive
 // control of an A/A comparison: if its runs could not show such a slowdown, the absence of alarms would mean nothing.
 func detectsSlowdown(before, after verdict.Record) bool {
 	after.Samples = slices.Clone(after.Samples)

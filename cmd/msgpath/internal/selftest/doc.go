@@ -4,9 +4,9 @@
 //
 // There are four groups of faults (mutants.go lists them):
 //
-//   - work: one more decode, hash, gossip id, encode or copy of each message, done and
-//     counted at each declared call site on each node. One hook charges the work to each
-//     site, so these mutants test the comparison and not the instrumentation;
+//   - work: one more decode, hash, gossip id, encode or copy of each message, for each declared call site on each
+//     node. The work is always done in one hook of the benchmark, and only counted under the site's name. So these
+//     mutants test the judges, and not the counters at the real call sites;
 //   - limit: just enough extra work to exceed a limit of the acceptance budget;
 //   - outcome: a lost message, a path that did not run, a call site that is renamed or counts nothing, a
 //     build that does not count, a write to the shared message;

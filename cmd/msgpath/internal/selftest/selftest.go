@@ -22,11 +22,12 @@ import (
 type Options struct {
 	Dir         string    // directory of this module's source
 	Program     string    // path of the msgpath binary that was built from that source
-	Comparisons int       // A/A comparisons, at least 1; more follow while the false-alarm rate is undecided
+	Comparisons int       // number of A/A comparisons, at least 1; Run adds more if they are inconclusive
 	Progress    io.Writer // receives progress output; may be nil
 }
 
-// A Report lists the mutants that got a wrong verdict, and says how often A/A comparisons raised a false alarm.
+// A Report lists the mutants (runs with a deliberate fault) that got a wrong verdict. It also says how often A/A
+// comparisons, which compare runs of the same code, raised a false alarm.
 type Report struct {
 	groups []groupResult
 	alarms alarms
@@ -34,15 +35,15 @@ type Report struct {
 
 // groupResult is the outcome of one group of mutants.
 type groupResult struct {
-	name     string
-	tried    int
-	survived []string // for each mutant with a wrong verdict, its name and what was wrong
+	name          string
+	tried         int
+	wrongVerdicts []string // for each mutant with a wrong verdict, its name and what was wrong
 }
 
 type selftest struct {
 	options Options
 	tmp     string
-	clean   verdict.Record // two runs of each path without any fault
+	clean   verdict.Record // the baseline: two runs of each benchmark path without any fault
 }
 
 // Run tries all mutants and makes the A/A comparisons. An error means that the self-test could not be completed.
@@ -101,7 +102,7 @@ func smallOptions() bench.Options {
 var smallFlags = []string{"--cold", "--messages=20", "--warmup=2", "--profile=1kB@100"}
 
 // runBench runs "program bench" with args and returns the record that it writes. It ignores the exit code,
-// because a mutant is expected to fail its own verdict.
+// because the benchmark's own checks are expected to fail for a mutant.
 func (s *selftest) runBench(ctx context.Context, program string, args ...string) (verdict.Record, error) {
 	out := filepath.Join(s.tmp, "out")
 	if err := os.RemoveAll(out); err != nil { // an earlier result must not be mistaken for this run's
@@ -123,7 +124,7 @@ func (s *selftest) makeCleanRuns(ctx context.Context) (err error) {
 	return err
 }
 
-// tryGroup runs each mutant of g, and compares the exit codes of the judges with those that the mutant wants.
+// tryGroup runs each mutant of g, and compares the exit codes of the judges (the checks under test) with mutant.want.
 func (s *selftest) tryGroup(ctx context.Context, g group, progress *bench.Progress) (groupResult, error) {
 	r := groupResult{name: g.name}
 	for _, m := range g.mutants {
@@ -154,13 +155,14 @@ func (s *selftest) tryGroup(ctx context.Context, g group, progress *bench.Progre
 			wrong = append(wrong, fmt.Sprintf("nothing failed with the reason %q", m.reason))
 		}
 		if len(wrong) > 0 {
-			r.survived = append(r.survived, m.name+": "+strings.Join(wrong, ", "))
+			r.wrongVerdicts = append(r.wrongVerdicts, m.name+": "+strings.Join(wrong, ", "))
 		}
 	}
 	return r, ctx.Err()
 }
 
-// hasReason reports whether text occurs in the reason why a run of r is invalid, or in a criterion's evidence.
+// hasReason reports whether text occurs in r, in the reason why a run is invalid or in the evidence of an acceptance
+// criterion.
 func hasReason(r verdict.Record, text string) bool {
 	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return strings.Contains(run.Unusable, text) }) ||
 		slices.ContainsFunc(r.Acceptance, func(c verdict.Criterion) bool { return strings.Contains(c.Evidence, text) })
@@ -182,7 +184,7 @@ func (r Report) ExitCode() int {
 	tried := 0
 	for _, g := range r.groups {
 		tried += g.tried
-		if len(g.survived) > 0 {
+		if len(g.wrongVerdicts) > 0 {
 			exit = outcome.Worst(exit, verdict.ExitFailed)
 		}
 	}
@@ -196,16 +198,16 @@ func (r Report) ExitCode() int {
 func (r Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	for _, g := range r.groups {
-		noticed := "got the expected verdict from each check that applies"
+		rightVerdict := "got the expected verdict from each check that applies"
 		if g.name == harmlessGroup {
-			noticed = "accepted by every check"
+			rightVerdict = "accepted by every check"
 		}
-		fmt.Fprintf(&b, "%s: %d tried, %d %s\n", g.name, g.tried, g.tried-len(g.survived), noticed)
-		shown := g.survived[:min(10, len(g.survived))]
+		fmt.Fprintf(&b, "%s: %d tried, %d %s\n", g.name, g.tried, g.tried-len(g.wrongVerdicts), rightVerdict)
+		shown := g.wrongVerdicts[:min(10, len(g.wrongVerdicts))]
 		for _, line := range shown {
 			fmt.Fprintf(&b, "  MISSED %s\n", line)
 		}
-		if more := len(g.survived) - len(shown); more > 0 {
+		if more := len(g.wrongVerdicts) - len(shown); more > 0 {
 			fmt.Fprintf(&b, "  MISSED %d more\n", more)
 		}
 	}

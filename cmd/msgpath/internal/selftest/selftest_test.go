@@ -65,8 +65,8 @@ func TestJudgesNotice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.tried < tt.least || len(r.survived) > 0 {
-			t.Errorf("%s: %d tried, want at least %d; missed: %q", r.name, r.tried, tt.least, r.survived)
+		if r.tried < tt.least || len(r.wrongVerdicts) > 0 {
+			t.Errorf("%s: %d tried, want at least %d; missed: %q", r.name, r.tried, tt.least, r.wrongVerdicts)
 		}
 	}
 }

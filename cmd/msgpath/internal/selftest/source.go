@@ -17,40 +17,42 @@ import (
 // A sourceMutant is a fault in this module's source: a text replacement in one file that still compiles.
 type sourceMutant struct {
 	name     string
-	file     string
-	old, new string   // old must occur exactly once in file
-	flags    []string // added to msgpath bench all
-	want     map[string]int
-	reason   string // see mutant.reason
+	file     string         // relative to the module
+	old, new string         // old must occur exactly once in file
+	flags    []string       // added to the command "msgpath bench all"
+	want     map[string]int // see mutant.want
+	reason   string         // see mutant.reason
 }
 
 var sourceMutants = []sourceMutant{
 	{
 		name: "the archive hashes for itself", file: "archive/archive.go",
 		old: "env.Key(siteArchive)", new: "env.Fresh().Key(siteArchive)",
-		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byNoRise: failed, byClaims: failed},
+		flags: smallFlags,
+		want:  map[string]int{byDiff: failed, byLock: failed, byNoRise: failed, byAcceptanceGate: failed},
 	},
 	{
 		name: "the handler forgets the Envelope that came along", file: "relay/dispatch.go",
 		old: "if env == nil {", new: "if true {",
-		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byNoRise: failed, byClaims: failed},
+		flags: smallFlags,
+		want:  map[string]int{byDiff: failed, byLock: failed, byNoRise: failed, byAcceptanceGate: failed},
 	},
 	{
 		name: "a decode is not counted", file: "message/envelope.go",
 		old: "counters.Decode(e.counts, site, len(e.data))", new: "",
-		flags: smallFlags, want: map[string]int{byLock: failed, byClaims: failed},
+		flags: smallFlags, want: map[string]int{byLock: failed, byAcceptanceGate: failed},
 	},
 	{
 		name: "the validator copies every message and nobody counts it", file: "relay/validate.go",
 		old:  "m, err := env.Message(siteValidator)",
 		new:  "if len(append([]byte(nil), env.Bytes()...)) == 0 {\n\t\treturn 0, nil\n\t}\n\tm, err := env.Message(siteValidator)",
-		want: map[string]int{byMemory: failed}, // the budget is for the default workload
+		want: map[string]int{byMemory: failed}, // without smallFlags, because the budget is for the default workload
 	},
 	{
-		// No hash covers this field, so only the sharing check can notice.
+		// No hash covers RateLimitProof, so only bench.Options.CheckSharing can notice the write.
 		name: "the sync set writes to the shared message", file: "storesync/set.go",
 		old: "if m.GetEphemeral() {", new: "if m.RateLimitProof = []byte{1}; m.GetEphemeral() {",
-		flags: []string{"--counts"}, want: map[string]int{byLock: unusable, byClaims: unusable},
+		flags: []string{"--counts"}, want: map[string]int{byLock: unusable, byAcceptanceGate: unusable},
 		reason: "shared message was modified by consumer storesync.(*Set).Add: rate_limit_proof changed",
 	},
 }
@@ -63,7 +65,7 @@ var unsafeMutant = sourceMutant{
 	reason: "./message: TestSeal", // a test must fail, not the build
 }
 
-// mutantsFile is this file. Errors name it, so that whoever edits text that a mutant replaces can update the mutant.
+// mutantsFile is the path of this file. When an edit of the module breaks a mutant, the error points here.
 const mutantsFile = "cmd/msgpath/internal/selftest/source.go"
 
 // apply returns the mutated content of m.file, which it reads from the module in dir.
@@ -78,7 +80,8 @@ func (m sourceMutant) apply(dir string) ([]byte, error) {
 	return []byte(strings.Replace(string(source), m.old, m.new, 1)), nil
 }
 
-// overlay writes the changed file to tmp, and returns the flag with which the go command uses it.
+// overlay writes the mutated file into the directory tmp, and returns the -overlay flag that makes the go command
+// compile it in place of the original.
 func (m sourceMutant) overlay(dir, tmp string) (flag string, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
@@ -130,7 +133,8 @@ func (s *selftest) compiledMutants() (all []mutant) {
 	return append(all, s.judgedByTests(unsafeMutant))
 }
 
-// judgedByTests returns a mutant that runs the acceptance tests with m applied. Its figures come from the clean runs.
+// judgedByTests returns a mutant that runs the acceptance tests with m applied. It runs no benchmark: its record is a
+// copy of the fault-free record s.clean, with the result of the tests.
 func (s *selftest) judgedByTests(m sourceMutant) mutant {
 	return mutant{name: m.name, want: m.want, reason: m.reason, run: func(ctx context.Context) (verdict.Record, error) {
 		overlay, err := m.overlay(s.options.Dir, s.tmp)

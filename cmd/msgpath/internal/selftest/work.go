@@ -15,7 +15,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// A work performs one event, such as a decode, on a message's wire bytes and counts it at a call site.
+// A work is an operation that a mutant adds to a node, such as one more decode. Its function do performs the operation
+// on a message's wire bytes, and counts it under the given call site.
 type work struct {
 	kind event.Kind
 	do   func(counts counters.Set, site counters.Site, wire []byte)

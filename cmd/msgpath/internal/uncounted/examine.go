@@ -20,22 +20,22 @@ type Options struct {
 	Overlay  map[string][]byte // replacement contents of files, by absolute name
 }
 
-// Examine looks for events that nothing counts. It loads the whole module of
-// o.Dir, since a counter in any caller may cover an event, and reports on the packages that
-// o.Patterns name. It fails if a package cannot be read or is not
-// valid Go. If ctx ends, the error wraps ctx.Err().
+// Examine looks for events (decodes, encodes, hashes and copies of messages) that nothing counts. It reports on the
+// packages that o.Patterns name, but loads the whole module of o.Dir, because an event may be counted in a caller
+// anywhere in the module. It fails if a package cannot be read or is not valid Go. If ctx ends, the error wraps
+// ctx.Err().
 func Examine(ctx context.Context, o Options) (Report, error) {
 	patterns := o.Patterns
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
 	}
-	named, err := o.load(ctx, packages.NeedName|packages.NeedFiles|packages.NeedModule, patterns)
+	matched, err := o.load(ctx, packages.NeedName|packages.NeedFiles|packages.NeedModule, patterns)
 	if err != nil {
 		return Report{}, err
 	}
 	wanted := make(map[string]bool)
 	var root string
-	for _, p := range named {
+	for _, p := range matched {
 		wanted[p.PkgPath] = true
 		if p.Module != nil && p.Module.Main {
 			root = p.Module.Dir
@@ -45,7 +45,7 @@ func Examine(ctx context.Context, o Options) (Report, error) {
 		patterns = append(slices.Clone(patterns), filepath.Join(root, "..."))
 	}
 	var summaries []*summary
-	if len(named) > 0 {
+	if len(matched) > 0 {
 		if summaries, err = o.summaries(ctx, patterns, root); err != nil {
 			return Report{}, err
 		}
@@ -53,9 +53,8 @@ func Examine(ctx context.Context, o Options) (Report, error) {
 	return newReport(summaries, wanted), nil
 }
 
-// ExamineOnly is Examine for some packages of the module whose root is dir. It
-// neither reads nor compiles the packages that import them, so counters in those
-// importers cover nothing.
+// ExamineOnly is like Examine, but loads only the packages that match patterns, in the module whose root is dir. It
+// neither reads nor compiles their importers, so it also reports an event that is counted only in an importer.
 func ExamineOnly(ctx context.Context, dir string, patterns []string) (Report, error) {
 	root, err := filepath.Abs(dir)
 	if err != nil {
@@ -65,11 +64,11 @@ func ExamineOnly(ctx context.Context, dir string, patterns []string) (Report, er
 	if err != nil {
 		return Report{}, err
 	}
-	return reportOf(summaries), nil
+	return reportOnAll(summaries), nil
 }
 
-// reportOf reports on all packages of a program.
-func reportOf(summaries []*summary) Report {
+// reportOnAll returns a report on all packages in summaries.
+func reportOnAll(summaries []*summary) Report {
 	all := make(map[string]bool)
 	for _, s := range summaries {
 		all[s.pkg.Path()] = true

@@ -27,7 +27,7 @@ func TestPrograms(t *testing.T) {
 	}
 	for name, summaries := range programs {
 		t.Run(name, func(t *testing.T) {
-			expect(t, reportOf(summaries), wanted(t, name))
+			expect(t, reportOnAll(summaries), wanted(t, name))
 		})
 	}
 }

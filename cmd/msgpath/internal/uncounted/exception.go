@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// directive begins a comment that declares an exception.
+// directive begins a comment that declares an exception: an event that needs no counter.
 const directive = "//msgpath:uncounted"
 
 // recordUse records that e is needed for an event at one more site.
@@ -17,9 +17,9 @@ func (e *Exception) recordUse(event Event) {
 	}
 }
 
-// readExceptions returns the exceptions of a file, and enters each in r.exceptionsByLine under the line
-// that it applies to. That is the exception's own line if it has code, and otherwise the line after the
-// comment group.
+// readExceptions returns the exceptions of a file, and stores each in r.exceptionsByLine under the line that it
+// applies to. A comment that follows code applies to its own line. Any other applies to the line after its comment
+// group.
 func (r *reader) readExceptions(file *ast.File) (all []*Exception) {
 	r.exceptionsByLine = make(map[int]*Exception)
 	hasCode := make(map[int]bool)

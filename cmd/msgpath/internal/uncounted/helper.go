@@ -8,16 +8,17 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// doesMoreThanCount reports whether u's function does work of its own. Its counters are then for that work, even
-// if the work is not an event that this package knows, and must not cover the events of its callers:
+// doesMoreThanCount reports whether u's function does work of its own, unlike a helper that only calls package
+// counters. Its counter calls are then assumed to be for that work, even if this package does not recognise the work
+// as an Event. They must not hide an uncounted event in a caller, such as the Clone here:
 //
 //	send(set, w, bytes.Clone(m.Body)) // send counts its write to w as a copy
 func (u *unit) doesMoreThanCount() bool {
 	return u.performs != 0 || u.readsBytes || resultsShowWork(u.fn.Signature())
 }
 
-// resultsShowWork reports whether the results of f show that it does work, as an error or a decoded message
-// does. A function that only counts may return an argument, a length, or a function to defer:
+// resultsShowWork reports whether the result types of f suggest that it does more than count, as an error or a decoded
+// message does. A function that only counts may return an argument, a length, or a function to defer:
 //
 //	return copied(set, bytes.Clone(m.Body))
 //	defer copying(set, len(m.Body))()
@@ -39,8 +40,8 @@ func resultsShowWork(f *types.Signature) bool {
 	return false
 }
 
-// markByteReaders sets readsBytes in each unit that passes bytes to a function that reads them. A function outside
-// the program is assumed to read them.
+// markByteReaders sets readsBytes in each unit (a function or variable initializer) that passes a byte slice to a
+// function that reads bytes. A function outside the examined packages is assumed to read the bytes that it gets.
 func (p *program) markByteReaders() {
 	for _, u := range p.units {
 		for _, s := range u.sites {
@@ -58,14 +59,14 @@ func (p *program) markByteReaders() {
 	})
 }
 
-// readsBytes reports whether n needs the content of a byte slice, and not only its length. It leaves
-// the calls of declared functions to [program.markByteReaders].
+// readsBytes reports whether n needs the content of a byte slice, and not only its length. It returns false for
+// calls of declared functions, which [program.markByteReaders] handles later.
 func (r *reader) readsBytes(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.IndexExpr:
-		return r.hasBytes(n.X)
+		return r.isByteSlice(n.X)
 	case *ast.RangeStmt:
-		return r.hasBytes(n.X)
+		return r.isByteSlice(n.X)
 	case *ast.CallExpr:
 		switch callee := typeutil.Callee(r.TypesInfo, n).(type) {
 		case *types.Builtin:
@@ -78,10 +79,10 @@ func (r *reader) readsBytes(n ast.Node) bool {
 }
 
 func (r *reader) takesBytes(call *ast.CallExpr) bool {
-	return slices.ContainsFunc(call.Args, r.hasBytes)
+	return slices.ContainsFunc(call.Args, r.isByteSlice)
 }
 
-func (r *reader) hasBytes(x ast.Expr) bool {
+func (r *reader) isByteSlice(x ast.Expr) bool {
 	t := r.TypesInfo.TypeOf(x)
 	return t != nil && isBytes(t)
 }

@@ -67,7 +67,7 @@ func TestMutants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range reportOf(summaries).Findings {
+	for _, f := range reportOnAll(summaries).Findings {
 		i := slices.IndexFunc(want, func(m mutant) bool { return m.file == f.File && strings.HasPrefix(f.Message, m.want) })
 		if i < 0 {
 			t.Errorf("%v: %s", f.Place, f.Message)

@@ -19,7 +19,7 @@ type summary struct {
 	exceptions []*Exception
 }
 
-// A unit is a declared function with the function literals in it, or the initializer
+// A unit is a node of the call graph: a declared function, including its function literals, or the initializer
 // of a package-level variable.
 type unit struct {
 	pkg              *types.Package
@@ -33,24 +33,24 @@ type unit struct {
 	packageException *Exception // applies to the unit's whole package; may be nil
 
 	// newProgram and findUncounted fill in these fields.
-	callers  []caller
-	performs eventSet // events that the unit may perform, itself or through its callees
-	reported eventSet // events for which one of the unit's merged sites already has a finding
+	callers        []caller
+	performs       eventSet // events that the unit may perform, itself or through its callees
+	sharedFindings eventSet // events already reported for one of the unit's sites that have sharesFinding set
 }
 
-// A site is a place in a unit that performs an event, or that mentions (calls or uses as a value) a function
-// that may perform one.
+// A site is a place in a unit that performs an event (a decode, encode, hash or copy), or that mentions a function
+// that may perform one. To mention a function is to call it or to use it as a value.
 type site struct {
 	event         Event       // 0 if the site only mentions a function
 	callee        *types.Func // nil for built-in functions and conversions
 	isValue       bool        // callee is used as a value, not called
 	passesBytes   bool        // callee gets a byte slice as an argument
-	isMerged      bool        // the unit's merged sites share one finding for each kind of event
+	sharesFinding bool        // the unit gets one finding per kind of event for all such sites
 	what          string      // the site's name in a report
 	at            Place
-	scope         span
-	lineException *Exception // may be nil
-	checked       eventSet   // events that checkSite has handled here
+	scope         span       // the code that runs together with the site
+	lineException *Exception // applies to the site's line; may be nil
+	checkedEvents eventSet   // events for which checkSite has already visited the site
 }
 
 // A counterCall is a call of package counters, or of a helper that only counts.
@@ -59,7 +59,7 @@ type counterCall struct {
 	scope span
 }
 
-// A span is the source interval of code that runs together: a whole unit, or a function literal. See reader.scope.
+// A span is a range of source that holds a whole unit or one function literal. See reader.scope.
 type span struct{ from, to token.Pos }
 
 // nestsWith reports whether s contains t or t contains s.
@@ -129,11 +129,11 @@ func (r *reader) place(pos token.Pos) Place {
 	return Place{File: filepath.ToSlash(p.Filename), Line: p.Line, Column: p.Column}
 }
 
-// dropUnknownFieldEncodes removes u's protowire encodes if u also decodes with protowire. Such a function is taken
-// for a decoder that encodes only to preserve unknown fields.
+// dropUnknownFieldEncodes removes u's protowire encodes if u also decodes with protowire. Such a function is assumed
+// to be a decoder that encodes only to preserve unknown fields.
 func (u *unit) dropUnknownFieldEncodes() {
 	isProtowire := func(e Event) func(*site) bool {
-		return func(s *site) bool { return s.event == e && s.callee != nil && s.callee.Pkg().Path() == wirePackage }
+		return func(s *site) bool { return s.event == e && s.callee != nil && s.callee.Pkg().Path() == protowirePath }
 	}
 	if slices.ContainsFunc(u.sites, isProtowire(Decode)) {
 		u.sites = slices.DeleteFunc(u.sites, isProtowire(Encode))
@@ -168,7 +168,7 @@ func (r *reader) visit(n ast.Node, stack []ast.Node) bool {
 // recordMention records that id names the function fn, either as a counter call or as a site.
 func (r *reader) recordMention(id *ast.Ident, fn *types.Func, stack []ast.Node) {
 	if fn.Pkg().Path() == CountersPath {
-		if e := countedBy[fn.Name()]; e != 0 && fn.Signature().Recv() == nil {
+		if e := eventByCounter[fn.Name()]; e != 0 && fn.Signature().Recv() == nil {
 			r.unit.counterCalls = append(r.unit.counterCalls, counterCall{e, r.scope(stack)})
 		}
 		return
@@ -183,7 +183,7 @@ func (r *reader) recordMention(id *ast.Ident, fn *types.Func, stack []ast.Node) 
 		s.event = codecNames.event(fn.Name())
 	}
 	s.passesBytes = call != nil && r.takesBytes(call) && !r.inCounterCall(stack)
-	s.isMerged = s.event == Hash || fn.Pkg().Path() == wirePackage
+	s.sharesFinding = s.event == Hash || fn.Pkg().Path() == protowirePath
 	r.addSite(s, id, stack)
 }
 
@@ -206,8 +206,8 @@ func callOf(id *ast.Ident, stack []ast.Node) *ast.CallExpr {
 	return nil
 }
 
-// addSite adds s to the current unit, at the position of n. An exception applies to s if it is for the line on which
-// n begins, or on which an expression or the innermost statement around n begins.
+// addSite adds s to the current unit, at the position of n. It looks for s.lineException on the first line of n, and
+// then on the first line of each enclosing node, up to the innermost statement.
 func (r *reader) addSite(s *site, n ast.Node, stack []ast.Node) {
 	s.at, s.scope = r.place(n.Pos()), r.scope(stack)
 	if sel, ok := stack[len(stack)-1].(*ast.SelectorExpr); ok && sel.Sel == n {
@@ -223,9 +223,10 @@ func (r *reader) addSite(s *site, n ast.Node, stack []ast.Node) {
 	r.unit.sites = append(r.unit.sites, s)
 }
 
-// scope returns the code that runs together with the innermost node of stack. That is the innermost function literal
-// that is passed on, and so may run at another time, or else the whole unit. A
-// literal that is called in place or assigned to a local name is not passed on.
+// scope returns the code that runs together with the last node of stack. A function literal that is passed as an
+// argument, returned or stored may run at another time than the code around it, so the result is the innermost such
+// literal, or else the whole unit. A literal that is called in place or assigned to a plain variable belongs to the
+// code around it.
 func (r *reader) scope(stack []ast.Node) span {
 	for i, n := range slices.Backward(stack) {
 		lit, ok := n.(*ast.FuncLit)

@@ -12,12 +12,12 @@ import (
 	"github.com/msgpath/msgpath/internal/plural"
 )
 
-// A Report is what Examine found.
+// A Report is what Examine found. An event is a decode, encode, hash or copy of a message in the source.
 type Report struct {
 	Version    int            `json:"version"`  // version of the JSON format: 1
 	Packages   int            `json:"packages"` // number of packages examined
 	Counts     int            `json:"counts"`   // number of calls in the module that count an event
-	Events     map[string]int `json:"events"`   // number of events in the packages, counted or not, by name
+	Events     map[string]int `json:"events"`   // number of events in the packages, counted or not, by kind
 	Findings   []Finding      `json:"findings"`
 	Exceptions []Exception    `json:"exceptions"`
 }
@@ -44,36 +44,36 @@ type Finding struct {
 	pkg *types.Package
 }
 
-// wrongException is the Event of a finding about an exception.
+// wrongException is the value of Finding.Event for an exception that has no reason or is not needed.
 const wrongException = "exception"
 
 // IsWork reports whether f is an event that nothing counts.
 func (f Finding) IsWork() bool { return f.Event != wrongException }
 
-// An Exception is a comment that declares events as not to be counted.
+// An Exception is a //msgpath:uncounted comment, which declares that events need no counter.
 type Exception struct {
 	Place
 	Reason string   `json:"reason"`
 	Events []string `json:"events"` // the kinds of event that need the exception
-	Sites  int      `json:"sites"`  // the number of sites that need the exception
+	Sites  int      `json:"sites"`  // the number of places in the source that need the exception
 }
 
-// newReport analyses all summaries, and reports on the packages whose import paths are in named.
-func newReport(summaries []*summary, named map[string]bool) Report {
+// newReport analyses all summaries, and reports on the packages whose import paths are in wanted.
+func newReport(summaries []*summary, wanted map[string]bool) Report {
 	r := Report{Version: 1, Events: make(map[string]int), Findings: []Finding{}, Exceptions: []Exception{}}
 	p := newProgram(summaries)
 	r.Findings = append(r.Findings,
-		slices.DeleteFunc(p.findUncounted(), func(f Finding) bool { return !named[f.pkg.Path()] })...)
+		slices.DeleteFunc(p.findUncounted(), func(f Finding) bool { return !wanted[f.pkg.Path()] })...)
 	for _, u := range p.units {
 		r.Counts += len(u.counterCalls)
 		for _, s := range u.sites {
-			if named[u.pkg.Path()] && p.isEvent(s) {
+			if wanted[u.pkg.Path()] && p.isEvent(s) {
 				r.Events[s.event.String()]++
 			}
 		}
 	}
 	for _, s := range summaries {
-		if !named[s.pkg.Path()] {
+		if !wanted[s.pkg.Path()] {
 			continue
 		}
 		r.Packages++
