@@ -16,7 +16,8 @@ func (s Settings) MarkAccepted(findings []verdict.Finding) {
 	for i, f := range findings {
 		for _, a := range s.Accept {
 			if slices.Equal(strings.Fields(a.Finding), strings.Fields(f.ID)) {
-				findings[i].Accepted, findings[i].Why = true, cmp.Or(a.Reason, findings[i].Why)
+				findings[i].Accepted = true
+				findings[i].Why = cmp.Or(a.Reason, findings[i].Why)
 			}
 		}
 	}

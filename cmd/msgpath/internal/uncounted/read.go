@@ -90,7 +90,8 @@ func summarize(pkg *packages.Package, root string) *summary {
 		s.exceptions = append(s.exceptions, all...)
 		packageException = cmp.Or(packageException, r.exceptionsByLine[r.place(file.Package).Line])
 		read := func(u *unit, decl ast.Node, outerDecl ast.Node) {
-			u.pkg, u.at = pkg.Types, r.place(decl.Pos())
+			u.pkg = pkg.Types
+			u.at = r.place(decl.Pos())
 			u.exception = cmp.Or(r.exceptionsByLine[u.at.Line], r.exceptionsByLine[r.place(outerDecl.Pos()).Line])
 			r.unit = u
 			r.unitSpan = span{decl.Pos(), decl.End()}
@@ -209,7 +210,8 @@ func callOf(id *ast.Ident, stack []ast.Node) *ast.CallExpr {
 // addSite adds s to the current unit, at the position of n. It looks for s.lineException on the first line of n, and
 // then on the first line of each enclosing node, up to the innermost statement.
 func (r *reader) addSite(s *site, n ast.Node, stack []ast.Node) {
-	s.at, s.scope = r.place(n.Pos()), r.scope(stack)
+	s.at = r.place(n.Pos())
+	s.scope = r.scope(stack)
 	if sel, ok := stack[len(stack)-1].(*ast.SelectorExpr); ok && sel.Sel == n {
 		s.at = r.place(sel.Pos())
 	}
@@ -240,7 +242,10 @@ func (r *reader) scope(stack []ast.Node) span {
 		case *ast.ValueSpec:
 			passedOn = false
 		case *ast.AssignStmt:
-			passedOn = slices.ContainsFunc(around.Lhs, func(x ast.Expr) bool { _, local := x.(*ast.Ident); return !local })
+			passedOn = slices.ContainsFunc(around.Lhs, func(x ast.Expr) bool {
+				_, local := x.(*ast.Ident)
+				return !local
+			})
 		}
 		if passedOn {
 			return span{lit.Pos(), lit.End()}
