@@ -41,8 +41,8 @@ func (c *inboxCommand) Run(ctx context.Context, out *output) error {
 	return out.requireGoals(runs)
 }
 
-// requireGoals prints each speedup goal that runs missed, and sets the exit code to ExitFailed unless a run is
-// already invalid. It returns an error if runs have no goals.
+// requireGoals prints each goal that runs missed, and sets the exit code to ExitFailed unless a run is already invalid.
+// A goal is a minimum speedup of the inbox over a simpler implementation. It is an error if runs have no goals.
 func (o *output) requireGoals(runs []inbox.Baseline) error {
 	hasGoals := false
 	for _, run := range runs {
@@ -58,7 +58,7 @@ func (o *output) requireGoals(runs []inbox.Baseline) error {
 	return nil
 }
 
-// sustainedCommand measures overload, recovery and retention.
+// sustainedCommand overloads the inbox, and measures its backlog, recovery time and storage.
 type sustainedCommand struct {
 	Seconds         int `default:"${seconds}" help:"Duration of the load schedule in seconds, 10 to 300. Two bursts follow, each a quarter as long. Default: ${seconds}."`
 	RecoverySeconds int `default:"${recovery}" help:"Time limit in seconds for draining the backlog, 10 to 300. Default: ${recovery}."`

@@ -61,7 +61,7 @@ func (c *deliveryDeadCommand) Run(ctx context.Context, out *output) error {
 // operatorReason is the value of --reason: why an operator changes the state of messages.
 type operatorReason string
 
-// Validate is called by kong.
+// Validate rejects a blank reason. Kong calls it while parsing the flags.
 func (r operatorReason) Validate() error {
 	if strings.TrimSpace(string(r)) == "" {
 		return errors.New("is empty, and you will want to know later")
@@ -106,7 +106,7 @@ type deliveryRetryCommand struct {
 	Reason operatorReason `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 
-// Run ends the backoff of messages.
+// Run makes the messages in c.IDs due at once, so that their next attempt does not wait for the backoff.
 func (c *deliveryRetryCommand) Run(ctx context.Context, out *output) error {
 	return c.withQueues(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Retry(ctx, o, c.IDs, string(c.Reason)) })
 }

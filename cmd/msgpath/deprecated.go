@@ -161,7 +161,7 @@ func (d *deprecated) apply(parsed *kong.Context, c *commands, stderr io.Writer) 
 }
 
 // applyToGate also takes YAML arguments for budgets, which is what a shell makes of --budget *.yaml.
-func (d *deprecated) applyToGate(g *gateCheck) {
+func (d *deprecated) applyToGate(g *gateCheckCommand) {
 	var runs []string
 	for _, name := range g.Runs {
 		if ext := filepath.Ext(name); ext == ".yaml" || ext == ".yml" {

@@ -27,8 +27,8 @@ type deliveryResults struct {
 	baselineFiles, sustainedFiles []string
 }
 
-// readResults is like readRuns, but if the first file is a result of bench inbox or bench sustained, it returns the
-// full deliveryResults instead of a record. It opens each file only once, because a file may be a pipe.
+// readResults is like readRuns, unless the first file is a result of bench inbox or bench sustained. It then returns
+// deliveryResults and an empty record. It opens each file only once, because a file may be a pipe.
 func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 	files := inputFiles(names)
 	contents := make(map[string][]byte)
@@ -62,7 +62,7 @@ func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 	return evidence.Check(run), nil, err
 }
 
-// inputFiles replaces each directory with the bench.json in it or, if it has none, with its traces.
+// inputFiles returns names with each directory replaced by its bench.json or, if it has none, by its trace files.
 func inputFiles(names []string) (files []string) {
 	for _, name := range names {
 		if info, err := os.Stat(name); err != nil || !info.IsDir() || name == textfile.Stdin {

@@ -6,14 +6,14 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// printHelp adds the arguments and flags of a default subcommand to the help of its parent, since
-// users call "msgpath bench" and "msgpath gate" without naming one.
+// printHelp prints the help of the selected command, including the arguments and flags of its default subcommand if
+// it has one. The reason is that users type "msgpath bench" and "msgpath gate" without naming the subcommand.
 func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	if parent := ctx.Selected(); parent != nil && parent.DefaultCmd != nil {
-		own := *parent
-		defer func() { *parent = own }()
-		parent.Flags = slices.Concat(own.Flags, own.DefaultCmd.Flags)
-		parent.Positional = own.DefaultCmd.Positional
+		original := *parent
+		defer func() { *parent = original }()
+		parent.Flags = slices.Concat(original.Flags, original.DefaultCmd.Flags)
+		parent.Positional = original.DefaultCmd.Positional
 	}
 	return kong.DefaultHelpPrinter(options, ctx)
 }

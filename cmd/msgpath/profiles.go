@@ -21,8 +21,8 @@ type profileFlags struct {
 	Trace string `name:"trace" placeholder:"FILE" help:"Write an execution trace."`
 }
 
-// A profile is one kind of profile, with its flag and its output file. begin starts profiling once the file has been
-// created, and end finishes the profile.
+// A profile is one kind of profile, with its flag and the name of its output file. begin is called with the open file.
+// It starts profiling, and returns the function that finishes the profile.
 type profile struct {
 	flag, file string
 	begin      func(*os.File, *bench.Options) (end func() error, err error)
@@ -33,14 +33,14 @@ func (f profileFlags) requestedProfiles() (all []profile) {
 	for _, p := range []profile{
 		{"memprofile", f.Mem, func(file *os.File, _ *bench.Options) (func() error, error) {
 			return func() error {
-				runtime.GC() // the profile is as of the last collection
+				runtime.GC() // the profile has only the allocations before the last collection
 				return pprof.Lookup("allocs").WriteTo(file, 0)
 			}, nil
 		}},
 		{"mutexprofile", f.Mutex, func(file *os.File, _ *bench.Options) (func() error, error) {
-			before := runtime.SetMutexProfileFraction(1)
+			oldFraction := runtime.SetMutexProfileFraction(1)
 			return func() error {
-				defer runtime.SetMutexProfileFraction(before)
+				defer runtime.SetMutexProfileFraction(oldFraction)
 				return pprof.Lookup("mutex").WriteTo(file, 0)
 			}, nil
 		}},
@@ -69,13 +69,13 @@ func (f profileFlags) requestedProfiles() (all []profile) {
 // validate returns an error if a profile's file is "-", is also the file of another profile, or is one of the result
 // files in folder.
 func (f profileFlags) validate(folder string) error {
-	ownerByPath := make(map[string]string) // what each file is used for, by absolute path
+	purposeByPath := make(map[string]string) // keyed by absolute path
 	for _, result := range resultFiles {
 		path, err := filepath.Abs(filepath.Join(folder, result.name))
 		if err != nil {
 			return err
 		}
-		ownerByPath[path] = "the results"
+		purposeByPath[path] = "the results"
 	}
 	var errs []error
 	for _, p := range f.requestedProfiles() {
@@ -85,10 +85,10 @@ func (f profileFlags) validate(folder string) error {
 			errs = append(errs, err)
 		case p.file == "-":
 			errs = append(errs, fmt.Errorf("--%s -: want a file: stdout is for results", p.flag))
-		case ownerByPath[path] != "":
-			errs = append(errs, fmt.Errorf("--%s %s: that file is for %s", p.flag, p.file, ownerByPath[path]))
+		case purposeByPath[path] != "":
+			errs = append(errs, fmt.Errorf("--%s %s: that file is for %s", p.flag, p.file, purposeByPath[path]))
 		}
-		ownerByPath[path] = "--" + p.flag
+		purposeByPath[path] = "--" + p.flag
 	}
 	return errors.Join(errs...)
 }

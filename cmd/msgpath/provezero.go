@@ -26,14 +26,14 @@ func proveZeroVars() kong.Vars {
 	return kong.Vars{"architectures": strings.Join(provezero.Architectures(), ",")}
 }
 
-// Run prints a row for each check.
+// Run checks that a production build contains no counters, and prints a row for each step of that proof.
 func (p *proveZeroCommand) Run(ctx context.Context, out *output) error {
 	err := provezero.Prove(ctx, provezero.Options{
 		Dir: p.Dir, Node: p.Node, Sites: p.Sites, Arches: p.Arch, LDFlags: p.LDFlags,
 		Summary: p.Summary, CodeOnly: p.Code, Packages: p.Packages,
 	}, out.stdout)
 	if err == nil || errors.Is(err, provezero.ErrUsage) || errors.Is(err, context.Canceled) {
-		return err // run chooses the exit code, as for every other command
+		return err // the function run in main.go picks the exit code, as for every other command
 	}
 	fmt.Fprintln(out.stderr, "msgpath:", err)
 	out.code = provezero.ExitCode(err)

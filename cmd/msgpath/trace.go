@@ -19,7 +19,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/report"
 )
 
-// traceCommand shows the message path of any Go program.
+// traceCommand shows how often any Go program decodes, hashes, encodes and copies each message.
 type traceCommand struct {
 	Per      string     `placeholder:"FUNCTION" help:"Count per call of this function, for example main.handle or relay.(*Topic).validate. Benchmarks need none: there a message is an iteration."`
 	Event    []string   `placeholder:"EVENT=FUNCTION" sep:"none" help:"Count one more function, for example decode=example.org/x.(*Block).UnmarshalSSZ. Repeat for more."`
@@ -28,9 +28,9 @@ type traceCommand struct {
 	Settings string     `placeholder:"FILE" help:"Read per, events, min-bytes, allocations and accept from this file; flags override it or add to it. Default: the nearest msgpath-trace.yaml, up to the repository's root."`
 	Events   eventsFlag `help:"List what is counted."`
 
-	Go     traceGo     `cmd:"" passthrough:"" help:"Run go build, install, run or test so that the programs are traced. Such a program writes NAME.PID.trace into its working directory, or into the directory MSGPATH_TRACE; off turns that off. Other go commands run unchanged."`
-	Make   traceMake   `cmd:"" passthrough:"" help:"Run make so that the go commands in its recipes are traced, through GOFLAGS."`
-	Report traceReport `cmd:"" help:"Show what traced programs did to their messages, and which work is redundant."`
+	Go     traceGoCommand     `cmd:"" passthrough:"" help:"Run go build, install, run or test so that the programs are traced. Such a program writes NAME.PID.trace into its working directory, or into the directory MSGPATH_TRACE; off turns that off. Other go commands run unchanged."`
+	Make   traceMakeCommand   `cmd:"" passthrough:"" help:"Run make so that the go commands in its recipes are traced, through GOFLAGS."`
+	Report traceReportCommand `cmd:"" help:"Show what traced programs did to their messages, and which work is redundant."`
 }
 
 // settings reads the settings file, if there is one, and applies the flags to its values.
@@ -59,12 +59,12 @@ func (eventsFlag) BeforeReset(app *kong.Kong, _ kong.Vars) error {
 	return nil
 }
 
-type traceGo struct {
+type traceGoCommand struct {
 	Args []string `arg:"" name:"command" help:"The go command with its flags."`
 }
 
 // Run runs the go command with tracing. If the command runs programs, as go test does, Run then prints their reports.
-func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
+func (g *traceGoCommand) Run(ctx context.Context, all *commands, out *output) error {
 	reportOut := out.stdout
 	if trace.PrintsJSON(g.Args, os.Getenv("GOFLAGS")) {
 		reportOut = out.stderr
@@ -79,12 +79,12 @@ func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
 	})
 }
 
-type traceMake struct {
+type traceMakeCommand struct {
 	Args []string `arg:"" optional:"" name:"target" help:"The arguments of make."`
 }
 
 // Run runs make, and reports on the programs that it ran.
-func (m *traceMake) Run(ctx context.Context, all *commands, out *output) error {
+func (m *traceMakeCommand) Run(ctx context.Context, all *commands, out *output) error {
 	return all.Trace.run(out, out.stdout, true, func(o trace.Options) (int, error) {
 		if err := trace.Verify(ctx, o, "."); err != nil {
 			return 0, err
@@ -93,8 +93,8 @@ func (m *traceMake) Run(ctx context.Context, all *commands, out *output) error {
 	})
 }
 
-// run calls command with the trace options. If runsPrograms is set, it then writes the reports of the new traces to
-// reportOut.
+// run calls command, which runs go or make, with the trace options. If runsPrograms is set, run then writes to
+// reportOut a report of each trace file that has appeared meanwhile.
 func (t *traceCommand) run(out *output, reportOut io.Writer, runsPrograms bool, command func(trace.Options) (int, error)) error {
 	settings, err := t.settings()
 	if err != nil {
@@ -127,26 +127,26 @@ func (t *traceCommand) run(out *output, reportOut io.Writer, runsPrograms bool, 
 	return showTraces(out, reportOut, files, settings)
 }
 
-// showTraces prints the report of each trace file. A trace declares messages if it says what a message is: a benchmark
-// iteration, or a call of the --per function. If any trace does, test binaries that declare none are not reported.
-// If an unreported binary only copied, allocated and made system calls, it belongs to a package without benchmarks,
-// and its trace file is removed.
+// showTraces prints the report of each trace file. A trace has messages if its work can be counted per benchmark
+// iteration or per call of the --per function. If any trace has messages, showTraces skips the test binaries whose
+// traces have none. If a skipped trace has only copies, allocations and system calls, it is taken to come from a
+// package without benchmarks, and its file is removed.
 func showTraces(out *output, reportOut io.Writer, files []string, settings trace.Settings) error {
 	traces, err := readTraces(files, settings)
-	declaresMessages := func(t tracedFile) bool {
+	hasMessages := func(t traceFile) bool {
 		return t.record.Runs[0].Unit == verdict.UnitIteration || t.record.Runs[0].Messages > 0
 	}
-	isWork := func(c verdict.Chain) bool {
+	isMessageWork := func(c verdict.Chain) bool {
 		kind := event.Of(c.Event)
 		return kind != event.Copy && !kind.IsCost()
 	}
 	for i, t := range traces {
 		isTest := strings.HasSuffix(t.record.Settings["program"], ".test")
-		if declaresMessages(t) || !isTest || !slices.ContainsFunc(traces, declaresMessages) {
-			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode()) // the program's own exit code comes first
+		if hasMessages(t) || !isTest || !slices.ContainsFunc(traces, hasMessages) {
+			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode()) // keep a failure of go or make
 			fmt.Fprintln(reportOut)
 			err = errors.Join(err, verdict.WriteLedger(reportOut, []string{t.name}, []verdict.Record{t.record}, false))
-		} else if !slices.ContainsFunc(t.record.Chains, isWork) {
+		} else if !slices.ContainsFunc(t.record.Chains, isMessageWork) {
 			err = errors.Join(err, os.Remove(files[i]))
 		}
 	}

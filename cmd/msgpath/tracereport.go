@@ -19,16 +19,17 @@ import (
 // traceLocationHint is added to messages about a missing trace file.
 const traceLocationHint = "a traced program writes NAME.PID.trace when it starts, into the directory MSGPATH_TRACE or else its working directory"
 
-// A tracedFile is a trace file. It is read only once, because the traced program may still be writing it.
-type tracedFile struct {
+// A traceFile is the content of a trace file. The file is read only once, because the traced program may still be
+// writing it.
+type traceFile struct {
 	name   string // without directory and extension
 	data   []byte
 	record verdict.Record
 }
 
-func readTraces(files []string, settings trace.Settings) (all []tracedFile, err error) {
+func readTraces(files []string, settings trace.Settings) (all []traceFile, err error) {
 	for _, file := range files {
-		t := tracedFile{name: strings.TrimSuffix(filepath.Base(file), ".trace")}
+		t := traceFile{name: strings.TrimSuffix(filepath.Base(file), ".trace")}
 		if t.data, err = textfile.Read(file); errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%w: %s", err, traceLocationHint)
 		} else if err != nil {
@@ -47,7 +48,7 @@ func readTraces(files []string, settings trace.Settings) (all []tracedFile, err 
 }
 
 // analyze parses the trace for its call stacks and their source file names, which t.record does not have.
-func (t tracedFile) analyze() (*analysis.Trace, error) {
+func (t traceFile) analyze() (*analysis.Trace, error) {
 	if analysis.IsBinary(t.data) {
 		return analysis.Read(t.data)
 	}
@@ -58,8 +59,8 @@ func (t tracedFile) analyze() (*analysis.Trace, error) {
 	return analysis.Read(text)
 }
 
-// traceReport shows what traced programs did to their messages.
-type traceReport struct {
+// traceReportCommand shows what traced programs did to their messages.
+type traceReportCommand struct {
 	Traces []string `arg:"" name:"trace" help:"Files that traced programs wrote, or are still writing, or directories of them. Several stand side by side: nodes, or before and after a change."`
 	Chains bool     `help:"Print the call stacks too, and leave nothing out."`
 	JSON   bool     `xor:"format" help:"Print the result in JSON, as msgpath schema describes it."`
@@ -69,7 +70,7 @@ type traceReport struct {
 }
 
 // Run prints the report of the traces, or writes them in the formats that the flags select.
-func (t *traceReport) Run(all *commands, out *output) error {
+func (t *traceReportCommand) Run(all *commands, out *output) error {
 	if all.Trace.Per != "" || len(all.Trace.Event) > 0 || all.Trace.MinBytes != 0 {
 		defer fmt.Fprintln(out.stderr, "msgpath: --per, --event and --min-bytes do not change a report: give them to msgpath trace before go build")
 	}
@@ -107,7 +108,7 @@ func (t *traceReport) Run(all *commands, out *output) error {
 	return verdict.WriteLedger(out.stdout, names, records, t.Chains)
 }
 
-// writeIfNamed replaces a file with what write produces, unless its name is "".
+// writeIfNamed replaces the named file with what write produces. It does nothing if name is "".
 func writeIfNamed(name string, write func(io.Writer) error) error {
 	if name == "" {
 		return nil
@@ -119,7 +120,7 @@ func writeIfNamed(name string, write func(io.Writer) error) error {
 	return textfile.Replace(name, text.Bytes())
 }
 
-func writeTracePage(w io.Writer, page report.Page, traces []tracedFile) error {
+func writeTracePage(w io.Writer, page report.Page, traces []traceFile) error {
 	for _, t := range traces {
 		shown := report.Trace{Name: t.name, Record: t.record}
 		if stacks, err := t.analyze(); err == nil { // fails for a trace in JSON, which has no file names
@@ -130,7 +131,7 @@ func writeTracePage(w io.Writer, page report.Page, traces []tracedFile) error {
 	return report.WriteHTML(w, page)
 }
 
-func writeTraceProfile(w io.Writer, traces []tracedFile) error {
+func writeTraceProfile(w io.Writer, traces []traceFile) error {
 	var all []*analysis.Trace
 	for _, t := range traces {
 		stacks, err := t.analyze()
