@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Parts of a path's name, as in "zerocopy+waku+line".
+// Suffixes of Series.Path that say how the nodes were set up, as in "zerocopy+waku+line".
 const (
-	// WakuSuffix marks a series on Waku's network, with its gossip ids, message hash and mesh parameters.
+	// WakuSuffix marks a series whose nodes use Waku's gossipsub message IDs, message hash and mesh parameters.
 	WakuSuffix = "+waku"
 	// LineSuffix ends the path of a series whose nodes are connected in a line, and so receive no duplicates.
 	LineSuffix = "+line"
 )
 
-// Metrics of samples in the scenario mesh. A delivery is one message at one node, the publisher
-// included. In that scenario CPUTime, Allocated and Allocations are per delivery too.
+// Values of Sample.Metric in the benchmark scenario "mesh". They are per delivery, which is one message at one node,
+// the publisher included. In that scenario CPUTime, Allocated and Allocations are per delivery too.
 const (
 	CopiesReceived    = "copies received/delivery"
 	DeliveryDecodes   = "decodes/delivery"
@@ -25,8 +25,8 @@ const (
 	AllocatedPayloads = "payloads allocated/delivery" // Allocated, divided by the mean payload size
 )
 
-// WireBytes is the metric of the bytes that simulated links have carried, in both directions. In the scenario macro,
-// it is per message.
+// WireBytes is the metric for the bytes that simulated links have carried, in both directions. Despite its name, it is
+// per message in the scenario "macro".
 const WireBytes = "wire bytes/delivery"
 
 const (
@@ -34,11 +34,11 @@ const (
 	perDeliverySuffix = "/delivery"
 )
 
-// AtSite returns the name of the metric for one call site's share of a sampled count, such as
-// decodes/delivery. A site without such events has no sample.
+// AtSite returns the name of the metric for one call site's share of a count per delivery, such as
+// "decodes/delivery at relay.validator". A call site at which the event never happened has no sample.
 func AtSite(metric, site string) string { return metric + siteSeparator + site }
 
-// CutSite is the inverse of [AtSite]. ok is false for any other metric.
+// CutSite is the inverse of [AtSite]. ok is false if name is not a metric per delivery followed by a site.
 func CutSite(name string) (metric, site string, ok bool) {
 	metric, site, ok = strings.Cut(name, siteSeparator)
 	return metric, site, ok && strings.HasSuffix(metric, perDeliverySuffix)
@@ -50,13 +50,13 @@ func (s Series) IsLine() bool { return strings.HasSuffix(s.Path, LineSuffix) }
 // Line returns the variant of s whose nodes are connected in a line.
 func (s Series) Line() Series { return Series{s.Scenario, s.Path + LineSuffix} }
 
-// IsWaku reports whether the nodes are on Waku's network.
+// IsWaku reports whether the nodes of s use Waku's settings; see [WakuSuffix].
 func (s Series) IsWaku() bool { return slices.Contains(strings.Split(s.Path, "+")[1:], WakuSuffix[1:]) }
 
-// IsMesh reports whether a series has figures per delivery.
+// IsMesh reports whether s has samples per delivery, as the series of the scenario "mesh" do.
 func (x *Index) IsMesh(s Series) bool { return len(x.Values(s, CopiesReceived, Where{})) > 0 }
 
-var meshSummary = summary{", per delivery", [][2]string{
+var meshSummaryTable = summaryTable{", per delivery", [][2]string{
 	{"received", CopiesReceived},
 	{"decodes", DeliveryDecodes},
 	{"hashes", DeliveryHashes},
@@ -70,8 +70,9 @@ var meshSummary = summary{", per delivery", [][2]string{
 
 const meshNote = "A delivery is one message at one node, and received counts its copies. p50 and p99 are the latency to the last node."
 
-// deliverySiteTable returns a table of the sampled counts at each call site, with the mesh series side by side. Its
-// first row is the header. Series whose nodes are connected in a line are left out, because their counts are facts.
+// deliverySiteTable returns a table of the counts per delivery, with a row for each call site and metric, and a column
+// for each mesh series in all. Its first row is the header. Series whose nodes are connected in a line are left out,
+// because their counts are exact, and so are stored in Record.Facts and not as samples.
 func (x *Index) deliverySiteTable(all []Series) [][]string {
 	series := slices.DeleteFunc(slices.Clone(all), func(s Series) bool { return s.IsLine() || !x.IsMesh(s) })
 	rows := [][]string{{"site", "per delivery"}}

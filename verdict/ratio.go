@@ -12,12 +12,12 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 )
 
-// A Ratio is a metric of one series divided by the same metric of another. Their runs are
-// interleaved, so each pair of runs has its own ratio, and drift in machine load cancels out.
+// A Ratio is a metric of one series divided by the same metric of another. The runs of the two series are interleaved,
+// and each run is divided by the run with the same number, so that drift in machine load cancels out.
 type Ratio struct {
 	Name    string  // label, such as "raw gossipsub / zerocopy"
-	Metric  string  // a sampled or exact metric, such as CPUTime
-	Of, By  Series  // numerator and denominator; with a zero By, the metric of Of is checked as it is
+	Metric  string  // any metric that Record.Values accepts, such as CPUTime
+	Of, By  Series  // numerator and denominator; if By is the zero Series, the denominator is 1
 	AtLeast float64 // lower bound of the goal; 0 means no lower bound
 	AtMost  float64 // upper bound of the goal; 0 means no upper bound
 }
@@ -28,17 +28,17 @@ func (r Ratio) HasGoal() bool { return r.AtLeast != 0 || r.AtMost != 0 }
 // Outcomes of a ratio with a goal. A ratio without a goal has the outcome "", or
 // RatioMissing.
 const (
-	RatioPass         = "PASS"         // the whole interval meets the goal
+	RatioPass         = "PASS"         // the whole interval from JudgedRatio.Low to High meets the goal
 	RatioFail         = "FAIL"         // no part of the interval meets the goal
-	RatioInconclusive = "INCONCLUSIVE" // the goal is within the interval, or there is no interval because of fewer than 6 runs
-	RatioMissing      = notAvailable   // no run has both values
+	RatioInconclusive = "INCONCLUSIVE" // only part of the interval meets the goal, or it is infinite (under 6 runs)
+	RatioMissing      = notAvailable   // no run has both a numerator and a denominator
 )
 
-// A JudgedRatio is the measured value of a [Ratio], and whether it meets its goal. For an exact metric, Low and High
-// are not a confidence interval, but the smallest and the largest ratio of the runs.
+// A JudgedRatio is the measured value of a [Ratio], and whether it meets its goal. For an exact metric (see [IsExact]),
+// Low and High are not a confidence interval, but the smallest and the largest ratio of the runs.
 type JudgedRatio struct {
 	Ratio
-	Runs      int     // number of runs that have both values
+	Runs      int     // number of runs that have both a numerator and a denominator
 	Median    float64 // median of the ratios of those runs; NaN without runs
 	Low, High float64 // 95 % confidence interval of the median; infinite for fewer than 6 runs
 	Outcome   string
@@ -77,7 +77,7 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	j.Runs = len(values)
 	j.Median = s.Center
 	j.Low, j.High = s.Lo, s.Hi
-	if IsExact(ratio.Metric) { // counts do not scatter: one run is enough
+	if IsExact(ratio.Metric) { // exact counts have no noise, so one run is enough
 		j.Low, j.High = slices.Min(values), slices.Max(values)
 	}
 	lowerBound, upperBound := ratio.AtLeast, ratio.AtMost

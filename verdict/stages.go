@@ -7,21 +7,22 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// forks is the set of points at which the call stacks that lead to one source line diverge. In this example, where
-// "<" means "is called by", the stacks of a hash in the function sum have a fork after ID:
+// forks is a set of forks. A fork is a point at which the call stacks that lead to one source line diverge. In this
+// example, where "<" means "is called by", two stacks lead to a hash in the function sum, and they fork after ID:
 //
 //	sum < ID < Publish
 //	sum < ID < Archive
 //
-// The callers just beyond a fork, here Publish and Archive, are called stages. They share a helper, here ID.
+// The callers just beyond a fork, here Publish and Archive, are called stages. Both call the same helper, here ID.
 //
 // A key is the event followed by the functions from the call site to the fork, here "hash sum ID". It has no line
 // numbers, so that it applies to all versions of the code.
 type forks map[string]bool
 
-// forksOf returns the forks of the series with the given path. A fork needs two callers that each cause at least
-// minCountPerMessage events.
+// forksOf returns the forks in the series whose Series.Path is path. A fork needs two callers that each cause at least
+// minCountPerMessage events per message.
 func forksOf(traces []Record, path string) forks {
+	// A point identifies the innermost frames of a call stack in two ways: by their lines, and as a key of forks.
 	type point struct{ lines, functions string }
 	found := make(forks)
 	for _, r := range traces {
@@ -55,16 +56,16 @@ func forksOf(traces []Record, path string) forks {
 	return found
 }
 
-// setCallersToStages sets the Caller of each chain to the stage just beyond the chain's outermost fork. Chains with
-// the same event and line but different Callers are left unchanged if they would get the same stage, because the
-// report could then no longer tell them apart.
+// setCallersToStages sets the Caller of each chain (a call stack) to the stage just beyond the chain's outermost fork.
+// There is one exception. If chains with the same event and line have different Callers and would get the same stage,
+// they keep their Callers, so that the report can still tell them apart.
 func (f forks) setCallersToStages(runs []Run, chains []Chain) {
 	type stage struct {
 		event, line string
 		Call
 	}
 	stages := make([]stage, len(chains))
-	nearestCallers := make(map[stage]map[Call]bool)
+	originalCallers := make(map[stage]map[Call]bool)
 	for i, c := range chains {
 		s := stage{c.Event, c.Line, c.Caller}
 		functions := c.Event + " " + c.Site
@@ -74,21 +75,21 @@ func (f forks) setCallersToStages(runs []Run, chains []Chain) {
 			}
 			functions += " " + call.Function
 		}
-		if nearestCallers[s] == nil {
-			nearestCallers[s] = make(map[Call]bool)
+		if originalCallers[s] == nil {
+			originalCallers[s] = make(map[Call]bool)
 		}
 		stages[i] = s
-		nearestCallers[s][c.Caller] = true
+		originalCallers[s][c.Caller] = true
 	}
 	for i, s := range stages {
-		if len(nearestCallers[s]) == 1 {
+		if len(originalCallers[s]) == 1 {
 			chains[i].Caller = s.Call
 		}
 	}
 }
 
-// ownCallers returns the calls in the program's own code that lead to the function of c's call site, innermost first.
-// It returns none for allocations and system calls, which have too many stacks, and none if c's run has no Source.
+// ownCallers returns the calls in the traced program's own code that lead to the function c.Site, innermost first. It
+// returns none for allocations and system calls, which have too many stacks, and none if c's run has no Source.
 func ownCallers(c Chain, runs []Run) (calls []Call) {
 	runIndex := slices.IndexFunc(runs, func(run Run) bool { return run.Series == c.Series && run.Number == c.Run })
 	if runIndex < 0 || event.Of(c.Event).IsCost() {
