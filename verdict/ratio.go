@@ -138,7 +138,8 @@ func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 			compared = append(compared, make([]string, len(compared[0])))
 		}
 		column := slices.Index(compared[0], j.Metric)
-		compared[i][0], compared[i][1] = j.Name, fmt.Sprint(j.Runs)
+		compared[i][0] = j.Name
+		compared[i][1] = fmt.Sprint(j.Runs)
 		compared[i][column] = j.Interval()
 	}
 	return compared, goals
