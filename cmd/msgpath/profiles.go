@@ -52,7 +52,11 @@ func (f profileFlags) requestedProfiles() (all []profile) {
 			}, nil
 		}},
 		{"trace", f.Trace, func(file *os.File, _ *bench.Options) (func() error, error) {
-			return func() error { trace.Stop(); return nil }, trace.Start(file)
+			end := func() error {
+				trace.Stop()
+				return nil
+			}
+			return end, trace.Start(file)
 		}},
 		{"cpuprofile", f.CPU, func(file *os.File, o *bench.Options) (func() error, error) {
 			o.CPUProfile = file
