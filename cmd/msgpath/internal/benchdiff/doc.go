@@ -2,12 +2,13 @@
 // bench-diff.
 //
 // The two builds, before and after a change, are the sides of the comparison, and have the indexes 0 and 1. A
-// series is one scenario on one path.
+// series is one benchmark scenario (such as micro) on one implementation of the message path (such as zerocopy).
 //
-// [Run] first takes the exact counts of both builds, which needs only seconds. It then times each series in
-// rounds. A round starts one worker process of each build, lets the two run in alternating time slices on one CPU,
-// and gives one ratio. Package rounds chooses the number of rounds. If either build has no worker mode, a round is
-// one whole run of each build.
+// [Run] first counts the operations of both builds, such as decodes and copies. The counts are exact, and take only
+// seconds. Run then times each series in rounds. A round starts one worker process (msgpath bench --worker) of each
+// build, lets the two run in alternating time slices on one CPU, and yields the ratio of their times. Package rounds
+// chooses the number of rounds from a pilot: a few preliminary rounds that measure the noise. If either build has no
+// worker mode, a round runs one build's benchmark to its end and then the other's.
 //
-// The program in ./power measures how often the comparison is right.
+// The program in ./power measures how often the comparison detects a slowdown, and how often it reports a false one.
 package benchdiff

@@ -47,7 +47,7 @@ func timeWorkers(t *testing.T, count int, failOnce bool) Results {
 	for side, name := range sideNames {
 		workers[side] = []string{os.Args[0], "worker", filepath.Join(dir, name)}
 	}
-	results, err := Options{Rounds: count}.timeSlices(t.Context(), workers, timed)
+	results, err := Options{Rounds: count}.timeInSlices(t.Context(), workers, timed)
 	if err != nil {
 		t.Fatal(err)
 	}

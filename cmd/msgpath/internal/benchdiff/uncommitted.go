@@ -17,8 +17,8 @@ import (
 type Uncommitted struct {
 	Exists bool // the working tree differs from HEAD
 
-	// Inputs are the changed files that msgpath is built from. They are set only if both commits are HEAD: such a
-	// comparison would seem to approve an edit that neither build contains.
+	// Inputs are the uncommitted files that msgpath is built from. Inputs is set only if HEAD is compared with HEAD.
+	// That comparison would seem to show that the edits cost nothing, although neither build contains them.
 	Inputs []string
 }
 
@@ -37,28 +37,28 @@ func FindUncommitted(ctx context.Context, refs [2]string) (u Uncommitted, err er
 		return u, err
 	}
 	u.Exists = !tree.Is(tree.Head)
-	isHeadTwice := hashes[0] == tree.Head && hashes[1] == tree.Head
-	if isHeadTwice && len(tree.Uncommitted()) > 0 {
+	bothAreHead := hashes[0] == tree.Head && hashes[1] == tree.Head
+	if bothAreHead && len(tree.Uncommitted()) > 0 {
 		u.Inputs, err = changedInputs(ctx, tree, dir)
 	}
 	return u, err
 }
 
-// changedInputs returns the uncommitted files that the measured program is built from. It lists the inputs of the
-// working tree and also of a checkout of HEAD, because only HEAD still has the deleted files.
+// changedInputs returns the uncommitted files that the measured program is built from. It lists the build inputs of
+// both the working tree and a checkout of HEAD, because a file that was deleted appears only in the latter.
 func changedInputs(ctx context.Context, tree *commits.WorkingTree, dir string) ([]string, error) {
-	scratch, err := os.MkdirTemp("", "msgpath-bench-diff-*")
+	headCheckout, err := os.MkdirTemp("", "msgpath-bench-diff-*")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(scratch)
-	if err := commits.Checkout(ctx, tree.Top, tree.Head, scratch); err != nil {
+	defer os.RemoveAll(headCheckout)
+	if err := commits.Checkout(ctx, tree.Top, tree.Head, headCheckout); err != nil {
 		return nil, err
 	}
-	module, _ := gotree.Relative(tree.Top, dir)
+	moduleDir, _ := gotree.Relative(tree.Top, dir)
 	var inputs []string
-	for _, top := range []string{tree.Top, scratch} {
-		names, err := inputsOf(ctx, top, module)
+	for _, root := range []string{tree.Top, headCheckout} {
+		names, err := buildInputs(ctx, root, moduleDir)
 		if err != nil {
 			return nil, err
 		}
@@ -67,13 +67,13 @@ func changedInputs(ctx context.Context, tree *commits.WorkingTree, dir string) (
 	return slices.DeleteFunc(tree.Uncommitted(), func(name string) bool { return !slices.Contains(inputs, name) }), nil
 }
 
-// inputsOf returns the files that the measured program is built from, relative to the checkout's root top and with
-// slashes, as git names them. module is the module's directory, relative to top.
-func inputsOf(ctx context.Context, top, module string) (names []string, err error) {
-	if top, err = gotree.RealPath(top); err != nil {
+// buildInputs returns the files that the measured program is built from in the checkout at root. The names are
+// relative to root and have slashes, as in git's output. moduleDir is relative to root too.
+func buildInputs(ctx context.Context, root, moduleDir string) (names []string, err error) {
+	if root, err = gotree.RealPath(root); err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(top, module)
+	dir := filepath.Join(root, moduleDir)
 	out, err := command.Output(ctx, dir, []string{"PWD=" + dir}, "go", "list", "-e", "-deps", "-json", "-buildvcs=false", countingTags, mainPackage)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func inputsOf(ctx context.Context, top, module string) (names []string, err erro
 		}
 	}
 	for _, file := range files {
-		if name, isInside := gotree.Relative(top, file); isInside {
+		if name, isInside := gotree.Relative(root, file); isInside {
 			names = append(names, filepath.ToSlash(name))
 		}
 	}

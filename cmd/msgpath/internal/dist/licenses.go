@@ -16,20 +16,19 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// licenseName and noticeName match the start of a file name or path, as in LICENSE-MIT, NOTICE.txt and
-// LICENSES/MIT.txt.
+// These patterns match the start of a file name or path, as in LICENSE-MIT, NOTICE.txt and LICENSES/MIT.txt.
 var (
-	licenseName = regexp.MustCompile(`(?i)^((un)?licen[cs]es?|copying)($|[-_./])`)
-	noticeName  = regexp.MustCompile(`(?i)^(notices?|copyright|patents)($|[-_.])`)
+	licenseNamePattern = regexp.MustCompile(`(?i)^((un)?licen[cs]es?|copying)($|[-_./])`)
+	noticeNamePattern  = regexp.MustCompile(`(?i)^(notices?|copyright|patents)($|[-_.])`)
 )
 
 // A dependency is a linked module, or Go itself.
 type dependency struct {
-	root     string   // the dependency's directory
-	packages []string // directories of the linked packages, relative to root and with slashes
+	root        string   // the dependency's directory
+	packageDirs []string // directories of the linked packages, relative to root and with slashes
 }
 
-// thirdPartyLicenses returns the licences and notices of every dependency that the commands link on one platform.
+// thirdPartyLicenses returns the licences and notices of everything linked into the released programs for a platform.
 func thirdPartyLicenses(goos, goarch string) ([]byte, error) {
 	dependencies, err := linkedModules(goos, goarch)
 	if err != nil {
@@ -43,7 +42,7 @@ func thirdPartyLicenses(goos, goarch string) ([]byte, error) {
 	return joinLicenses(dependencies)
 }
 
-// linkedModules returns the third-party modules that the commands link, keyed by "PATH VERSION".
+// linkedModules returns the third-party modules that are linked into the released programs, keyed by "PATH VERSION".
 func linkedModules(goos, goarch string) (map[string]dependency, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{$.ImportPath}} {{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}"
 	modules := make(map[string]dependency)
@@ -61,14 +60,14 @@ func linkedModules(goos, goarch string) (map[string]dependency, error) {
 			importPath, modulePath, version, root := fields[0], fields[1], fields[2], fields[3]
 			name := modulePath + " " + version
 			folder := path.Join(".", strings.TrimPrefix(importPath, modulePath))
-			modules[name] = dependency{root, append(modules[name].packages, folder)}
+			modules[name] = dependency{root, append(modules[name].packageDirs, folder)}
 		}
 	}
 	return modules, nil
 }
 
 // goLicenseDir returns a directory with Go's LICENSE and PATENTS. Debian and Homebrew move the licence out of GOROOT,
-// each to a different place. The fallback is a module that the standard library vendors, which has the same two files.
+// each to a different place. The fallback is the standard library's vendored x/crypto, which has the same two files.
 func goLicenseDir(goroot string) string {
 	if _, err := os.Stat(filepath.Join(goroot, "LICENSE")); err == nil {
 		return goroot
@@ -76,8 +75,8 @@ func goLicenseDir(goroot string) string {
 	return filepath.Join(goroot, "src/vendor/golang.org/x/crypto")
 }
 
-// preamble meets the obligations that copying the licence texts does not: MPL-2.0 (section 3.2) requires saying how
-// to get the source, and the licences of FreeType (section 2) and SVGo require a credit.
+// preamble begins THIRD_PARTY_LICENSES.txt. Some licences ask for more than a copy of their text: MPL-2.0 (section
+// 3.2) requires saying how to get the source, and those of FreeType (section 2) and SVGo require a credit.
 const preamble = `The programs in this archive contain the following software. LICENSE has the terms of msgpath itself.
 Each module is unmodified, and "go mod download PATH@VERSION" fetches its source.
 The program msgpath is based in part on the work of the FreeType Team, under the FreeType License,
@@ -107,11 +106,11 @@ func joinLicenses(dependencies map[string]dependency) ([]byte, error) {
 	return joined, errors.Join(errs...)
 }
 
-// legalFiles returns the licences and notices in each folder from the root to a linked package,
-// because code that was copied from another project keeps its licence beside it.
+// legalFiles returns the licence and notice files in d.root, in each linked package, and in the folders between them.
+// The root alone is not enough, because code that was copied from another project keeps its licence beside it.
 func (d dependency) legalFiles() ([]string, error) {
 	foldersToSearch := map[string]bool{".": true}
-	for _, folder := range d.packages {
+	for _, folder := range d.packageDirs {
 		for ; !foldersToSearch[folder]; folder = path.Dir(folder) {
 			foldersToSearch[folder] = true
 		}
@@ -125,8 +124,8 @@ func (d dependency) legalFiles() ([]string, error) {
 			if !foldersToSearch[name] && !isLicenseFolder(name) {
 				return fs.SkipDir
 			}
-		case path.Ext(name) == ".go": // such as notice_response.go
-		case licenseName.MatchString(entry.Name()), noticeName.MatchString(entry.Name()), isLicenseFolder(path.Dir(name)):
+		case path.Ext(name) == ".go": // source code, even if it is named like notice_response.go
+		case licenseNamePattern.MatchString(entry.Name()), noticeNamePattern.MatchString(entry.Name()), isLicenseFolder(path.Dir(name)):
 			files = append(files, name)
 		}
 		return nil
@@ -135,11 +134,12 @@ func (d dependency) legalFiles() ([]string, error) {
 		return nil, fmt.Errorf("read %s: %w", d.root, err)
 	}
 	// The module needs a licence at its root. A notice or the licence of a single package does not cover it.
-	if !slices.ContainsFunc(files, licenseName.MatchString) {
+	if !slices.ContainsFunc(files, licenseNamePattern.MatchString) {
 		return nil, fmt.Errorf("no LICENSE or COPYING file in %s: use a version that has one", d.root)
 	}
 	return files, nil
 }
 
-// isLicenseFolder reports whether the folder's files are named after their licences, as in licenses/ftl.txt.
+// isLicenseFolder reports whether the folder is called "licenses". Every file in such a folder is a licence, whatever
+// its name, as in licenses/ftl.txt.
 func isLicenseFolder(name string) bool { return strings.EqualFold(path.Base(name), "licenses") }

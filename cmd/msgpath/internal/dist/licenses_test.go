@@ -39,7 +39,7 @@ func TestMissingLicensesAreNamed(t *testing.T) {
 		"example.org/bare v1":     {root: tree(t, "license.go")},
 		"example.org/licensed v1": {root: tree(t, "LICENSE")},
 		"example.org/notice v1":   {root: tree(t, "NOTICE")},
-		"example.org/part v1":     {root: tree(t, "a/LICENSE"), packages: []string{".", "a"}},
+		"example.org/part v1":     {root: tree(t, "a/LICENSE"), packageDirs: []string{".", "a"}},
 	})
 	if err == nil {
 		t.Fatal("modules without a licence are accepted")

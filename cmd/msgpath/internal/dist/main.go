@@ -22,8 +22,8 @@ import (
 
 var platforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"}
 
-// commands are the programs in each archive. msgpath is built with counters, so that it can measure on a machine
-// without a Go toolchain.
+// commands are the programs in each archive. msgpath is built with the operation counters compiled in, so that it can
+// take measurements on a machine that has no Go toolchain to rebuild it.
 var commands = []struct{ name, tags string }{{"msgpath", "msgpathcounters"}, {"relaynode", ""}}
 
 var documents = []string{"CHANGELOG.md", "LICENSE", "README.md"}
@@ -38,7 +38,7 @@ func main() {
 	}
 }
 
-func run(out string, targets []string) error {
+func run(outDir string, targets []string) error {
 	if len(targets) == 0 {
 		targets = platforms
 	}
@@ -47,7 +47,7 @@ func run(out string, targets []string) error {
 			return fmt.Errorf("unknown target %q: want one or more of %s", target, strings.Join(platforms, " "))
 		}
 	}
-	if err := os.MkdirAll(out, 0o755); err != nil {
+	if err := os.MkdirAll(outDir, 0o755); err != nil {
 		return err
 	}
 	for _, target := range targets {
@@ -65,12 +65,12 @@ func run(out string, targets []string) error {
 		if err := write(&archive); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(out, name), archive.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(outDir, name), archive.Bytes(), 0o644); err != nil {
 			return err
 		}
-		fmt.Println(filepath.Join(out, name))
+		fmt.Println(filepath.Join(outDir, name))
 	}
-	return writeChecksums(out)
+	return writeChecksums(outDir)
 }
 
 func buildEnvironment(goos, goarch string) []string {
@@ -80,21 +80,21 @@ func buildEnvironment(goos, goarch string) []string {
 // build compiles the commands for one platform, and returns them with the other files of its archive.
 func build(goos, goarch string) (release, error) {
 	var r release
-	licenses, err := thirdPartyLicenses(goos, goarch) // before compiling, which takes minutes
+	licenses, err := thirdPartyLicenses(goos, goarch) // first, so that an error is not delayed by minutes of compiling
 	if err != nil {
 		return r, err
 	}
-	bin, err := os.MkdirTemp("", "msgpath-dist-")
+	binDir, err := os.MkdirTemp("", "msgpath-dist-")
 	if err != nil {
 		return r, err
 	}
-	defer os.RemoveAll(bin)
+	defer os.RemoveAll(binDir)
 	for _, c := range commands {
-		program := filepath.Join(bin, c.name)
+		program := filepath.Join(binDir, c.name)
 		if goos == "windows" {
 			program += ".exe"
 		}
-		// prove-zero also compiles with -trimpath and without cgo, so both share the build cache.
+		// "msgpath prove-zero" also compiles with -trimpath and without cgo, so it and dist share the build cache.
 		if _, err := command.Output(context.Background(), "", buildEnvironment(goos, goarch),
 			"go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-w", "-tags="+c.tags, "-o", program, "./cmd/"+c.name); err != nil {
 			return r, err
@@ -124,8 +124,8 @@ func build(goos, goarch string) (release, error) {
 	return r, err
 }
 
-// writeChecksums writes the file SHA256SUMS in the format of sha256sum. It lists every archive in dir, so that
-// targets can be built in separate runs.
+// writeChecksums writes the file SHA256SUMS in the format of sha256sum. It lists every archive in dir, including those
+// of earlier runs, so that the targets need not all be built in one run.
 func writeChecksums(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -15,19 +15,19 @@ import (
 const (
 	objectMagic = "\x00go120ld"
 
-	// Indexes of the blocks in the header's table of offsets.
-	blockSymbols    = 3 // the package's own symbols; the next three blocks have the other defined symbols
-	blockHashed64   = 4
-	blockHashed     = 5
-	blockNonPackage = 6
-	blockReferenced = 7
-	blockRelocIndex = 11
-	blockDataIndex  = 13
-	blockRelocs     = 14
-	blockData       = 16
-	blockRefNames   = 17
+	// The file consists of blocks. These are their indexes in the header's table of offsets.
+	blockSymbolDefs   = 3 // the package's own symbols; the next three blocks have the other defined symbols
+	blockHashed64Defs = 4
+	blockHashedDefs   = 5
+	blockNonPkgDefs   = 6
+	blockNonPkgRefs   = 7
+	blockRelocIndex   = 11
+	blockDataIndex    = 13
+	blockRelocs       = 14
+	blockData         = 16
+	blockRefNames     = 17
 
-	// Sizes of the entries of blocks, in bytes.
+	// The size of one entry in the symbol, relocation and RefNames blocks, in bytes.
 	symbolSize  = 21
 	relocSize   = 23
 	refNameSize = 16
@@ -37,16 +37,16 @@ const (
 	kindTextFIPS = 2
 )
 
-// symbolBlocks maps the special package indexes of goobj (PkgIdxNone, PkgIdxHashed64, PkgIdxHashed and PkgIdxSelf)
-// to the blocks that hold their symbols.
-var symbolBlocks = map[int]int{1<<31 - 1: blockNonPackage, 1<<31 - 2: blockHashed64, 1<<31 - 3: blockHashed, 1<<31 - 5: blockSymbols}
+// blockByPkgIndex says which block defines a referenced symbol. A reference is a package index and a symbol index.
+// The keys are goobj's predeclared package indexes: PkgIdxNone, PkgIdxHashed64, PkgIdxHashed and PkgIdxSelf.
+var blockByPkgIndex = map[int]int{1<<31 - 1: blockNonPkgDefs, 1<<31 - 2: blockHashed64Defs, 1<<31 - 3: blockHashedDefs, 1<<31 - 5: blockSymbolDefs}
 
-// errFormat is returned for an archive that only objdump can read.
-var errFormat = errors.New("unknown object format")
+// errUnknownFormat is returned if readArchive cannot parse an archive. compileObjects then falls back to objdump.
+var errUnknownFormat = errors.New("unknown object format")
 
 // readArchive reads the archive of a compiled package without disassembling it. Each function is returned as a
-// single instruction that holds all its bytes and relocations. readArchive takes milliseconds, whereas objdump takes
-// seconds, because it searches all symbols for the line of each instruction.
+// single instruction that holds all its bytes and relocations. readArchive takes milliseconds. objdump takes
+// seconds, because it searches all symbols to find the source line of each instruction.
 func readArchive(path string) (o object, err error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
@@ -54,7 +54,7 @@ func readArchive(path string) (o object, err error) {
 	}
 	defer func() {
 		if recover() != nil { // an offset is out of range
-			o, err = object{}, errFormat
+			o, err = object{}, errUnknownFormat
 		}
 	}()
 	for file = file[len("!<arch>\n"):]; !bytes.HasPrefix(file, []byte("_go_.o ")); {
@@ -62,7 +62,7 @@ func readArchive(path string) (o object, err error) {
 		file = file[60+size+size%2:]
 	}
 	if _, file, _ = bytes.Cut(file, []byte("\n!\n")); !bytes.HasPrefix(file, []byte(objectMagic)) {
-		return o, errFormat
+		return o, errUnknownFormat
 	}
 
 	uint32At := func(at int) int { return int(binary.LittleEndian.Uint32(file[at:])) }
@@ -73,7 +73,7 @@ func readArchive(path string) (o object, err error) {
 		imported[[2]int{uint32At(at), uint32At(at + 4)}] = stringAt(at + 8)
 	}
 	symbolName := func(pkg, index int) string {
-		if n, ok := symbolBlocks[pkg]; ok {
+		if n, ok := blockByPkgIndex[pkg]; ok {
 			return stringAt(blockStart(n) + index*symbolSize)
 		} else if name, ok := imported[[2]int{pkg, index}]; ok {
 			return name
@@ -82,8 +82,8 @@ func readArchive(path string) (o object, err error) {
 	}
 
 	o.functions = make(map[string][]instruction)
-	for i := range (blockStart(blockReferenced) - blockStart(blockSymbols)) / symbolSize {
-		symbol := blockStart(blockSymbols) + i*symbolSize
+	for i := range (blockStart(blockNonPkgRefs) - blockStart(blockSymbolDefs)) / symbolSize {
+		symbol := blockStart(blockSymbolDefs) + i*symbolSize
 		name, kind := stringAt(symbol), file[symbol+10]
 		if strings.HasSuffix(name, "..inittask") {
 			o.initTaskSize = strconv.Itoa(uint32At(symbol + 13))
@@ -99,7 +99,7 @@ func readArchive(path string) (o object, err error) {
 		}
 		var relocs strings.Builder
 		for r := uint32At(blockStart(blockRelocIndex) + 4*i); r < uint32At(blockStart(blockRelocIndex)+4*i+4); r++ {
-			at := blockStart(blockRelocs) + r*relocSize // offset, size, kind and addend, then the symbol
+			at := blockStart(blockRelocs) + r*relocSize // 15 bytes of offset, size, kind and addend, then the symbol
 			fmt.Fprintf(&relocs, "%x %q\n", file[at:at+15], symbolName(uint32At(at+15), uint32At(at+19)))
 		}
 		o.functions[name] = []instruction{{code: code, relocs: relocs.String()}}

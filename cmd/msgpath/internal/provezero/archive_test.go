@@ -72,8 +72,8 @@ func TestReadArchiveRefuses(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := readArchive(path); !errors.Is(err, errFormat) {
-			t.Errorf("%q: error %v, want %v", text, err, errFormat)
+		if _, err := readArchive(path); !errors.Is(err, errUnknownFormat) {
+			t.Errorf("%q: error %v, want %v", text, err, errUnknownFormat)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 // An executable is a linked Go program with symbols.
 type executable struct {
-	symbols  []string
-	literals [][]byte // the regions of the binary that can hold string literals
+	symbols        []string
+	literalRegions [][]byte // the regions of the binary that can hold string literals
 }
 
 // errStripped is returned for a program that cannot be examined.
@@ -20,11 +20,10 @@ var errStripped = errors.New("no symbol table: a stripped binary cannot be check
 
 // openExecutable reads the program at path.
 //
-// It separates the string literals from the names of functions and types. A site called relay.validator must be found
-// among the literals, which are stored end to end without a separator, so a search for whole words cannot work. But
-// the search must not match the name of a function example.org/relay.validator or a type *relay.validator. So the
-// places of those names are excluded: .gopclntab, the debug sections and the symbol table for functions, and
-// [typeRange] for types.
+// It keeps the regions that can hold string literals, for findSiteNames to search for the names of counter sites, such
+// as "relay.validator". Literals are stored end to end without a separator, so that search must match substrings. It
+// would then also match the name of a function example.org/relay.validator or a type *relay.validator. So the regions
+// leave out function names (in .gopclntab, the debug sections and the symbol table) and type names (in [typeRange]).
 func openExecutable(path string) (*executable, error) {
 	f, err := elf.Open(path)
 	if err != nil {
@@ -56,18 +55,18 @@ func openExecutable(path string) (*executable, error) {
 			return nil, fmt.Errorf("provezero: read section %s of %s: %w", s.Name, path, err)
 		}
 		if typesStart >= s.Addr && typesEnd-s.Addr <= uint64(len(data)) {
-			x.literals = append(x.literals, data[:typesStart-s.Addr])
+			x.literalRegions = append(x.literalRegions, data[:typesStart-s.Addr])
 			data = data[typesEnd-s.Addr:]
 		}
-		x.literals = append(x.literals, data)
+		x.literalRegions = append(x.literalRegions, data)
 	}
 	return x, nil
 }
 
-// typeRange returns the address range of the type descriptors. Go 1.28 gives them a section of their own. In
-// Go 1.26 the string literals lie between the descriptors and runtime.etypes, so the range ends at the literals.
+// typeRange returns the address range of the type descriptors. Go 1.28 gives them a section of their own. Go 1.26
+// puts the string literals after the descriptors but before runtime.etypes, so the range ends where the literals begin.
 func typeRange(symbols []elf.Symbol) (start, end uint64) {
-	var literals uint64
+	var literalsStart uint64
 	for _, s := range symbols {
 		switch s.Name {
 		case "runtime.types":
@@ -75,19 +74,19 @@ func typeRange(symbols []elf.Symbol) (start, end uint64) {
 		case "runtime.etypes":
 			end = s.Value
 		case "go:string.*":
-			literals = s.Value
+			literalsStart = s.Value
 		}
 	}
-	if literals >= start {
-		end = min(end, literals)
+	if literalsStart >= start {
+		end = min(end, literalsStart)
 	}
 	return start, end
 }
 
 // countersSymbols returns the symbols of the counters package's functions and data, and of the code that
 // the compiler generated for its types, such as instances of generic functions. Type
-// metadata is left out: storing a value that contains a Set in an interface makes the
-// linker keep the type descriptor of Set.
+// metadata is left out, because the linker keeps the type descriptor of counters.Set whenever a program stores a
+// value that contains a Set in an interface.
 func (x *executable) countersSymbols(countersPath string) (found []string) {
 	for _, s := range x.symbols {
 		if strings.Contains(s, countersPath+".") && !strings.HasPrefix(s, "type:") {
@@ -97,10 +96,10 @@ func (x *executable) countersSymbols(countersPath string) (found []string) {
 	return found
 }
 
-// siteNames returns each name in sites that occurs among the literals with suffix appended.
-func (x *executable) siteNames(sites []string, suffix string) (found []string) {
+// findSiteNames returns each name in sites for which name+suffix occurs in x.literalRegions.
+func (x *executable) findSiteNames(sites []string, suffix string) (found []string) {
 	for _, site := range sites {
-		if slices.ContainsFunc(x.literals, func(region []byte) bool { return bytes.Contains(region, []byte(site+suffix)) }) {
+		if slices.ContainsFunc(x.literalRegions, func(region []byte) bool { return bytes.Contains(region, []byte(site+suffix)) }) {
 			found = append(found, site)
 		}
 	}

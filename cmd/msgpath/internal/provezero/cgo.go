@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/internal/lists"
 )
 
-// refuseCountingWithCgo returns an error if the node counts in a file that is built only with cgo. Code is
-// compared without cgo, so such a file would never be checked.
+// refuseCountingWithCgo returns an error if cgo is enabled and the examined program uses package counters in a file
+// that is built only with cgo. The proof compares machine code built without cgo, so it would never check that file.
 func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
 	enabled, err := p.tool.run(ctx, build{}, "go", "env", "CGO_ENABLED")
 	if err != nil || enabled != "1" {
@@ -41,8 +41,8 @@ func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
 	return nil
 }
 
-// usesCounters reports whether file uses anything of the counters package other than Set and New. Those two
-// stay in the reference as well. A dot import always counts as a use.
+// usesCounters reports whether file uses anything from package counters other than Set and New. Those two are exempt
+// because strip does not remove them either. A dot import of the package is always treated as a use.
 func usesCounters(file *ast.File, countersPath string) bool {
 	importNames := make(map[string]bool)
 	for _, spec := range file.Imports {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// An instruction is what the assembler emitted, without its address and line.
+// An instruction is one machine instruction, without its address and source line.
 type instruction struct {
 	code   string // bytes in hexadecimal; the bytes that a relocation fills in are still zero
 	relocs string // kind and symbol of each relocation
@@ -22,9 +22,9 @@ type object struct {
 	initTaskSize string // size of the init task, which lists the init functions; "" if there is none
 }
 
-// unusedName returns name, with a number appended if functions already has it. Functions that share a name are thus
-// each compared with their counterpart. In Go 1.28, all copies of a function literal that inlining makes have the
-// literal's name.
+// unusedName returns name, with a number appended if functions already has that key. Several functions can share a
+// name: in Go 1.28, inlining gives all copies of a function literal the same one. The numbers keep them apart, so that
+// the second copy in one build is compared with the second copy in the other.
 func unusedName(functions map[string][]instruction, name string) string {
 	numbered := name
 	for n := 2; ; n++ {
@@ -52,7 +52,7 @@ func (g goTool) compileObjects(ctx context.Context, pkgs []string, builds ...bui
 		}
 		archives = append(archives, compiled)
 	}
-	read := func(reader func(string) (object, error)) (objects []map[string]object, err error) {
+	readAll := func(reader func(string) (object, error)) (objects []map[string]object, err error) {
 		for i := range builds {
 			objects = append(objects, make(map[string]object))
 			for _, pkg := range pkgs {
@@ -63,13 +63,13 @@ func (g goTool) compileObjects(ctx context.Context, pkgs []string, builds ...bui
 		}
 		return objects, nil
 	}
-	objects, err := read(readArchive)
+	objects, err := readAll(readArchive)
 	hasCode := func(pkg string) bool { return len(objects[0][pkg].functions) > 0 }
 	differs := func(pkg string) bool { return len(compare(objects[0][pkg], objects[1][pkg]).differences) > 0 }
 	if err == nil && slices.ContainsFunc(pkgs, hasCode) && !slices.ContainsFunc(pkgs, differs) {
 		return objects, nil
 	}
-	return read(func(archive string) (object, error) { return g.disassemble(ctx, archive) })
+	return readAll(func(archive string) (object, error) { return g.disassemble(ctx, archive) })
 }
 
 // disassemble reads the archive of a compiled package with objdump.
@@ -88,32 +88,33 @@ func (g goTool) disassemble(ctx context.Context, archive string) (o object, err 
 	return o, err
 }
 
+// These patterns match the output of go tool objdump.
 var (
-	textLine = regexp.MustCompile(`^TEXT (.*)\(SB\)(?: .*)?$`)
-	codeLine = regexp.MustCompile(`^  \S+:-?\d+\t+0x[0-9a-f]+\t+([0-9a-f]+)\t+(.*)$`)
-	relocAt  = regexp.MustCompile(`\t\[-?\d+:-?\d+\]R_`)
+	functionHeaderLine = regexp.MustCompile(`^TEXT (.*)\(SB\)(?: .*)?$`)
+	instructionLine    = regexp.MustCompile(`^  \S+:-?\d+\t+0x[0-9a-f]+\t+([0-9a-f]+)\t+(.*)$`)
+	relocStart         = regexp.MustCompile(`\t\[-?\d+:-?\d+\]R_`)
 )
 
-// parseObjdump parses what go tool objdump prints for an archive. A relocation
-// names a string by its content, so it may span several lines.
+// parseObjdump parses what go tool objdump prints for an archive, and returns the instructions by function name. One
+// instruction may span several lines, because a relocation that refers to a string prints the string's content.
 //
 // An init function that only returns is left out. The compiler emits one if all the variables that it had to
-// initialize have size 0. No init task lists such a function, so it is not linked. compare checks the init
-// tasks separately.
+// initialize have size 0. The package's init task (its list of init functions) omits such a function, so it is not
+// linked. compare checks the size of the init task separately.
 func parseObjdump(out string) (map[string][]instruction, error) {
 	functions := make(map[string][]instruction)
 	var name string
 	for line := range strings.Lines(out) {
 		line = strings.TrimSuffix(line, "\n")
-		if m := textLine.FindStringSubmatch(line); m != nil {
+		if m := functionHeaderLine.FindStringSubmatch(line); m != nil {
 			name = unusedName(functions, m[1])
 			functions[name] = nil
 			continue
 		}
 		body := functions[name]
-		if m := codeLine.FindStringSubmatch(line); m != nil && name != "" {
+		if m := instructionLine.FindStringSubmatch(line); m != nil && name != "" {
 			in := instruction{code: m[1], text: m[2]}
-			if at := relocAt.FindStringIndex(in.text); at != nil {
+			if at := relocStart.FindStringIndex(in.text); at != nil {
 				in.text, in.relocs = in.text[:at[0]], in.text[at[0]:]
 			}
 			in.text = strings.TrimSpace(in.text)
@@ -146,12 +147,13 @@ func isPadding(in instruction) bool {
 
 // A comparison is the result of comparing two compilations of one package.
 type comparison struct {
-	functions   int               // number of functions in either compilation
-	bytes       int               // size of the actual code
-	differences map[string]string // a description of the difference, by function name
+	functionCount int               // number of functions in either compilation
+	codeBytes     int               // size of the machine code of the actual source
+	differences   map[string]string // a description of the difference, by function name
 }
 
-// compare compares the machine code of the actual source with that of the reference.
+// compare compares actual, which was compiled from the unmodified source, with reference, which was compiled from the
+// source with all counting removed.
 func compare(actual, reference object) comparison {
 	c := comparison{differences: make(map[string]string)}
 	if actual.initTaskSize != reference.initTaskSize {
@@ -163,9 +165,9 @@ func compare(actual, reference object) comparison {
 	for name := range names {
 		got, inActual := actual.functions[name]
 		want, inReference := reference.functions[name]
-		c.functions++
+		c.functionCount++
 		for _, in := range got {
-			c.bytes += len(in.code) / 2
+			c.codeBytes += len(in.code) / 2
 		}
 		if !inActual {
 			c.differences[name] = "only in the reference, where something was not inlined"

@@ -69,8 +69,8 @@ func TestCompare(t *testing.T) {
 			if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 				t.Errorf("differences %q, want %q", got, tt.want)
 			}
-			if c.functions < 1 || c.bytes != 14 {
-				t.Errorf("%d functions and %d bytes compared", c.functions, c.bytes)
+			if c.functionCount < 1 || c.codeBytes != 14 {
+				t.Errorf("%d functions and %d bytes compared", c.functionCount, c.codeBytes)
 			}
 		})
 	}

@@ -42,7 +42,7 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 	reference, production, control := objects[0], objects[1], objects[2]
 	for _, pkg := range pkgs {
 		c := compare(production[pkg], reference[pkg])
-		t.Logf("%s: %d of %d functions differ, %d bytes", pkg, len(c.differences), c.functions, c.bytes)
+		t.Logf("%s: %d of %d functions differ, %d bytes", pkg, len(c.differences), c.functionCount, c.codeBytes)
 		for _, line := range c.lines() {
 			t.Errorf("%s: %s", pkg, line)
 		}

@@ -11,50 +11,50 @@ import (
 	"github.com/msgpath/msgpath/internal/sitelist"
 )
 
-// siteSuffix is appended to the name of a site to make it unlike any other text in a program.
-const siteSuffix = "-msgpath-marked-site"
+// uniqueSiteSuffix is appended to the name of a counters.Site, so that no other text in a program matches the name.
+const uniqueSiteSuffix = "-msgpath-marked-site"
 
-// probeBinaries searches the node's production binary for symbols of package counters and for names of sites. As a
-// control, it must find both in the counting binary.
+// probeBinaries checks that the production binary of p.Node has no symbols of package counters and no site names. To
+// show that the search works, it also checks that the binary built with countingTag has both.
 func (p *proof) probeBinaries(ctx context.Context) error {
-	production, err := p.link(ctx, build{}, "")
+	production, err := p.buildNode(ctx, build{}, "")
 	if err != nil {
 		return err
 	}
 	symbols := production.countersSymbols(p.countersPath)
-	sites := production.siteNames(p.searchedSites, "")
+	sites := production.findSiteNames(p.searchedSites, "")
 
-	// A site's name may also occur in a log message, and a short name in any bytes. So link again with renamed sites,
-	// which changes only the sites' own literals. The counting binary then has renamed sites too, which shows that
-	// the go command applies the overlay.
+	// A match may be a coincidence: a log message may contain a site's name, and a short name may occur in any data. So
+	// build again with a suffix on each site's name, and search for the longer names. The counting binary below is then
+	// built with the suffix too. Finding the longer names there shows that the renaming took effect.
 	suffix := ""
 	if len(sites) > 0 {
-		suffix = siteSuffix
-		renamed, err := p.link(ctx, build{}, suffix)
+		suffix = uniqueSiteSuffix
+		renamed, err := p.buildNode(ctx, build{}, suffix)
 		if err != nil {
 			return err
 		}
-		sites = renamed.siteNames(sites, suffix)
+		sites = renamed.findSiteNames(sites, suffix)
 	}
-	p.addRow("production: counters symbols", "host", formatShare(symbols, production.symbols), len(symbols) == 0, symbols)
-	p.addRow("production: names of sites", "host", formatShare(sites, p.searchedSites), len(sites) == 0, sites)
+	p.addRow("production: counters symbols", "host", formatNOfM(symbols, production.symbols), len(symbols) == 0, symbols)
+	p.addRow("production: names of sites", "host", formatNOfM(sites, p.searchedSites), len(sites) == 0, sites)
 
-	counting, err := p.link(ctx, build{tags: countingTag}, suffix)
+	counting, err := p.buildNode(ctx, build{tags: countingTag}, suffix)
 	if err != nil {
 		return err
 	}
 	symbols = counting.countersSymbols(p.countersPath)
-	sites = counting.siteNames(p.searchedSites, suffix)
+	sites = counting.findSiteNames(p.searchedSites, suffix)
 	missing := lists.Except(p.linkedSites, sites)
-	p.addRow("counting: counters symbols", "host", formatShare(symbols, counting.symbols), len(symbols) > 0, nil)
-	p.addRow("counting: names of sites", "host", formatShare(sites, p.searchedSites), len(missing) == 0, missing)
+	p.addRow("counting: counters symbols", "host", formatNOfM(symbols, counting.symbols), len(symbols) > 0, nil)
+	p.addRow("counting: names of sites", "host", formatNOfM(sites, p.searchedSites), len(missing) == 0, missing)
 	return nil
 }
 
-func formatShare(some, all []string) string { return fmt.Sprintf("%d of %d", len(some), len(all)) }
+func formatNOfM(some, all []string) string { return fmt.Sprintf("%d of %d", len(some), len(all)) }
 
-// link builds the node with suffix appended to the name of each site, and reads the binary.
-func (p *proof) link(ctx context.Context, b build, suffix string) (_ *executable, err error) {
+// buildNode builds p.Node with suffix appended to the name of each site, and reads the binary.
+func (p *proof) buildNode(ctx context.Context, b build, suffix string) (_ *executable, err error) {
 	if suffix != "" {
 		if b.overlay, err = p.renameSites(ctx, b, suffix); err != nil {
 			return nil, err
@@ -78,15 +78,15 @@ func (p *proof) renameSites(ctx context.Context, b build, suffix string) (map[st
 		return nil, err
 	}
 	slices.SortFunc(sites, func(a, b sitelist.Site) int { return a.NameEnd.Offset - b.NameEnd.Offset })
-	texts := make(map[string][]byte)
+	overlay := make(map[string][]byte)
 	for _, site := range slices.Backward(sites) {
 		file := site.NameEnd.Filename
-		if texts[file] == nil {
-			if texts[file], err = os.ReadFile(file); err != nil {
+		if overlay[file] == nil {
+			if overlay[file], err = os.ReadFile(file); err != nil {
 				return nil, fmt.Errorf("provezero: read source: %w", err)
 			}
 		}
-		texts[file] = slices.Insert(texts[file], site.NameEnd.Offset, []byte(suffix)...)
+		overlay[file] = slices.Insert(overlay[file], site.NameEnd.Offset, []byte(suffix)...)
 	}
-	return texts, nil
+	return overlay, nil
 }

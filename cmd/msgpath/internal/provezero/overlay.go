@@ -9,8 +9,11 @@ import (
 )
 
 // checkOverlay returns an error if the go command would ignore an entry of b.overlay. The go command silently does
-// that if it spells the entry's path differently, and the source would then be compared with itself. To find out, a
-// second overlay adds a file with the constraint "ignore" next to each overlaid file, and go list must report it.
+// that if it knows the file by another path, for example through a symbolic link. The proof would then compare the
+// unmodified source with itself.
+//
+// checkOverlay tests this with an overlay of its own, which adds a "//go:build ignore" file next to each file of
+// b.overlay. If go list reports an added file among its IgnoredGoFiles, the go command recognizes the path.
 func (g goTool) checkOverlay(ctx context.Context, b build, pkgs []string) error {
 	const suffix = ".control.go"
 	paths := slices.Sorted(maps.Keys(b.overlay))
@@ -23,9 +26,9 @@ func (g goTool) checkOverlay(ctx context.Context, b build, pkgs []string) error 
 	if err != nil {
 		return err
 	}
-	excluded := strings.Split(out, "\n")
+	ignoredFiles := strings.Split(out, "\n")
 	for _, path := range paths {
-		if !slices.Contains(excluded, path+suffix) {
+		if !slices.Contains(ignoredFiles, path+suffix) {
 			return fmt.Errorf("provezero: %w: the go command ignores the overlay for %s, so the source would be compared with itself; "+
 				"run again in a copy of the module whose path has no symbolic link", ErrNothing, path)
 		}

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// paddedStructs returns a message for each struct that a trailing field of package counters makes larger: Go pads a
-// struct whose last field has size 0. Comparing code cannot show the padding, because the reference keeps its Sets.
+// paddedStructs returns a message for each struct that is larger because it ends with a zero-size field such as a
+// counters.Set: Go adds padding after a last field of size 0. The comparison of machine code cannot find this cost,
+// because strip leaves fields of type Set in place, so both compared builds have the padding.
 func paddedStructs(pkgs []*packages.Package, countersPath string) (padded []string) {
 	seen := make(map[*types.Struct]bool)
 	for _, pkg := range pkgs {
@@ -37,15 +38,16 @@ func isPadded(s *types.Struct, sizes types.Sizes, countersPath string) bool {
 	if len(fields) == 0 || len(fields) == s.NumFields() {
 		return false
 	}
-	// The size depends on type arguments, which generic code does not show. With some of them the struct would have
-	// no spare bytes for the padding, so assume that it grows.
+	// The size of a generic struct depends on its type arguments, which are unknown here. With some type arguments the
+	// padding would not fit into the bytes that alignment leaves unused, so assume that the struct grows.
 	if hasGenericSize(s) {
 		return true
 	}
 	return sizes.Sizeof(s) > sizes.Sizeof(types.NewStruct(fields, nil))
 }
 
-// isEmptyCountersType reports whether t is an empty type of package counters, or consists of such types.
+// isEmptyCountersType reports whether t is an empty struct type of package counters, or an array or struct that
+// contains only such types.
 func isEmptyCountersType(t types.Type, countersPath string) bool {
 	switch u := t.Underlying().(type) {
 	case *types.Array:

@@ -9,13 +9,13 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Requeue makes the dead messages among ids due, so that they are attempted again.
+// Requeue schedules the dead messages among ids for another attempt. A dead message is no longer retried.
 func (q *Queues) Requeue(ctx context.Context, out *Output, ids []int64, reason string) error {
 	return q.applyToEach(ctx, out, ids, reason, q.Database.Requeue, "requeued",
 		"it is completed or pending, or does not exist")
 }
 
-// Retry makes the messages among ids that wait for their next attempt due at once.
+// Retry lets the messages among ids that wait for a later attempt be attempted at once.
 func (q *Queues) Retry(ctx context.Context, out *Output, ids []int64, reason string) error {
 	return q.applyToEach(ctx, out, ids, reason, q.Database.Retry, "retried",
 		"it is completed, due or being attempted, or does not exist")
@@ -27,13 +27,13 @@ func (q *Queues) Discard(ctx context.Context, out *Output, ids []int64, reason s
 		"it is completed or pending, or does not exist")
 }
 
-// Replay makes the completed messages among ids due again.
+// Replay schedules the completed messages among ids to be processed again.
 func (q *Queues) Replay(ctx context.Context, out *Output, ids []int64, reason string) error {
 	return q.applyToEach(ctx, out, ids, reason, q.Database.Replay, "replayed",
 		"its payload is deleted, or it is pending, or does not exist")
 }
 
-// RequeueAll makes all dead messages due.
+// RequeueAll is Requeue for all dead messages.
 func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) error {
 	total := 0
 	for _, s := range q.statuses {
@@ -63,23 +63,23 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 	return nil
 }
 
-// applyToEach calls act for each of ids, and prints either done, such as "requeued", or why act did not change the
-// message. In the latter case it sets the exit code to 1. whyIfNotStuck is the explanation for a message that
-// findStuck does not find.
+// applyToEach calls action for each of ids. If action changed the message, it prints pastTense, such as "requeued".
+// Otherwise it prints why not, and sets the exit code to 1. whyIfNotStuck is that explanation if findStuck does not
+// find the message, that is, if the message is completed, has not been attempted, or does not exist.
 func (q *Queues) applyToEach(ctx context.Context, out *Output, ids []int64, reason string,
-	act func(ctx context.Context, queue int64, ids []int64, reason string) (int, error), done, whyIfNotStuck string,
+	action func(ctx context.Context, queue int64, ids []int64, reason string) (int, error), pastTense, whyIfNotStuck string,
 ) error {
 	for _, id := range ids {
 		n := 0
 		for _, s := range q.statuses { // an id does not say which queue has the message
-			found, err := act(ctx, s.ID, []int64{id}, reason)
+			changed, err := action(ctx, s.ID, []int64{id}, reason)
 			if err != nil {
 				return err
 			}
-			n += found
+			n += changed
 		}
 		if n > 0 {
-			fmt.Fprintf(out.Stdout, "%d: %s\n", id, done)
+			fmt.Fprintf(out.Stdout, "%d: %s\n", id, pastTense)
 			continue
 		}
 		out.Code = verdict.ExitFailed
@@ -91,15 +91,15 @@ func (q *Queues) applyToEach(ctx context.Context, out *Output, ids []int64, reas
 		switch {
 		case m.ID == 0:
 			why = whyIfNotStuck
-		case m.Due.IsZero():
-		case done == "retried":
+		case m.Due.IsZero(): // the message is dead
+		case pastTense == "retried":
 			why = "it is due or being attempted already"
-		case done == "discarded":
+		case pastTense == "discarded":
 			why = "it is not dead, and will be retried at " + m.Due.Local().Format(time.DateTime)
 		default:
 			why = "it will be retried anyway, at " + m.Due.Local().Format(time.DateTime) + `; "msgpath delivery retry" does it now`
 		}
-		fmt.Fprintf(out.Stdout, "%d: not %s: %s\n", id, done, why)
+		fmt.Fprintf(out.Stdout, "%d: not %s: %s\n", id, pastTense, why)
 	}
 	return nil
 }

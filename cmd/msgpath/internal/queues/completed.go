@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// completedCounts is the JSON form of one row of CountCompleted.
+// completedCounts is the JSON form of one row that CountCompleted prints.
 type completedCounts struct {
 	Consumer   string `json:"consumer"`
 	Queue      string `json:"queue"`
@@ -17,8 +17,8 @@ type completedCounts struct {
 	Replayable int64  `json:"replayable"`
 }
 
-// CountCompleted prints how many messages each queue has completed, and how many of them still have their
-// payload. It is separate from Show because it reads every receipt (the permanent record of a message).
+// CountCompleted prints how many messages each queue has completed, and how many of them still have their payload.
+// Show omits these counts, because they require reading the permanent record (the receipt) of every message.
 func (q *Queues) CountCompleted(ctx context.Context, out *Output) error {
 	if len(q.statuses) == 0 {
 		out.Code = verdict.ExitUnexamined

@@ -9,7 +9,8 @@ import (
 
 const maxListedDead = 20 // limits the list in text output; JSON output lists all
 
-// Dead lists the dead messages. If ids is not empty, it prints those messages in full instead.
+// Dead lists the dead messages, which are no longer retried. If ids is not empty, it prints those messages in
+// full instead.
 func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 	for _, id := range ids {
 		m, err := q.findStuck(ctx, id)

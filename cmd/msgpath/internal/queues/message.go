@@ -38,7 +38,7 @@ type stuckMessage struct {
 	Tenant       string    `json:"tenant"`
 	Key          string    `json:"key"`
 	Attempts     int       `json:"attempts"`
-	Due          time.Time `json:"due,omitzero"` // time of the next attempt; zero if the message is dead
+	Due          time.Time `json:"due,omitzero"` // time of the next attempt; zero if none follows (the message is dead)
 	History      []event   `json:"history"`
 	Payload      []byte    `json:"payload"`
 }
@@ -86,8 +86,8 @@ func (q *Queues) findStuck(ctx context.Context, id int64) (stuckMessage, error) 
 // deadMessages yields the dead messages of a queue.
 func (q *Queues) deadMessages(ctx context.Context, queue delivery.Queue) iter.Seq2[stuckMessage, error] {
 	return func(yield func(stuckMessage, error) bool) {
-		for after, more := int64(0), true; more; {
-			page, err := q.Stuck(ctx, queue.ID, true, after, pageSize)
+		for afterID, more := int64(0), true; more; {
+			page, err := q.Stuck(ctx, queue.ID, true, afterID, pageSize)
 			if err != nil {
 				yield(stuckMessage{}, err)
 				return
@@ -96,7 +96,7 @@ func (q *Queues) deadMessages(ctx context.Context, queue delivery.Queue) iter.Se
 				if !yield(newStuckMessage(queue, s), nil) {
 					return
 				}
-				after = s.ID
+				afterID = s.ID
 			}
 			more = len(page) == pageSize
 		}
@@ -123,10 +123,10 @@ func (m stuckMessage) lastReason() string {
 	return "the reason is not known"
 }
 
-var oneLine = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
+var lineBreaksToSpaces = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
 
 // printable is like escape.Line, but turns line breaks and tabs, which error texts may contain, into spaces.
-func printable(s string) string { return escape.Line(oneLine.Replace(s)) }
+func printable(s string) string { return escape.Line(lineBreaksToSpaces.Replace(s)) }
 
 // wrap returns s in lines that fit a terminal and begin with indent.
 func wrap(indent, s string) string {

@@ -26,14 +26,14 @@ import (
 
 const connectTimeout = 10 * time.Second // applies unless the URL sets a timeout
 
-// Output is where results go.
+// Output says where and how a command prints its results, and receives its exit code.
 type Output struct {
 	Stdout, Stderr io.Writer
 	JSON           bool // print one JSON object per line, for results that have a JSON form
-	Code           int  // the exit code, which a command sets only if it is not 0
+	Code           int  // the exit code; a command that succeeds leaves it unchanged
 }
 
-// Database is what the commands need of an application's database.
+// Database has the methods of an application's database that the "msgpath delivery" commands use.
 type Database interface {
 	delivery.Operator
 	delivery.Monitor
@@ -46,20 +46,20 @@ type Database interface {
 // Queues are the queues of an open database.
 type Queues struct {
 	Database
-	// outdatedErr is nil unless the application has yet to migrate the tables to this release. Commands that do not
-	// depend on the missing migrations still work.
+	// outdatedErr is set if the tables have an older schema than this msgpath expects, because the application has not
+	// migrated them yet. Commands that do not depend on the missing migrations still work.
 	outdatedErr error
 
 	statuses    []delivery.Status
-	databaseArg string // how the database is written in the commands that the output suggests
+	databaseArg string // the database argument in suggested commands; see quoteOrRedact
 	close       func()
 }
 
 // Close closes the database.
 func (q *Queues) Close() { q.close() }
 
-// Run calls command. If the tables are outdated, Run prints a warning or, if command fails, names the outdated
-// tables in the error as the cause.
+// Run calls command. If the schema is outdated, Run prints a warning or, if command fails, puts q.outdatedErr in
+// front of the error as its likely cause.
 func (q *Queues) Run(out *Output, command func(*Queues, *Output) error) error {
 	err := command(q, out)
 	switch {
@@ -77,7 +77,7 @@ func (q *Queues) Run(out *Output, command func(*Queues, *Output) error) error {
 func Open(ctx context.Context, database, consumer string) (*Queues, error) {
 	q, err := connect(ctx, database)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", shellWord(database), err)
+		return nil, fmt.Errorf("%s: %w", quoteOrRedact(database), err)
 	}
 	version, latest, err := q.Version(ctx)
 	if err == nil {
@@ -85,7 +85,7 @@ func Open(ctx context.Context, database, consumer string) (*Queues, error) {
 	}
 	if version < latest {
 		q.outdatedErr = fmt.Errorf("%s: the tables have version %d, and this msgpath is made for %d: start the upgraded application, "+
-			"which calls Migrate, or use the msgpath of the application's release", shellWord(database), version, latest)
+			"which calls Migrate, or use the msgpath of the application's release", quoteOrRedact(database), version, latest)
 	}
 	pg, isPg := errors.AsType[*pgconn.PgError](err)
 	if isPg && pg.Code == "42P01" || err != nil && strings.Contains(err.Error(), "no such table") {
@@ -99,9 +99,9 @@ func Open(ctx context.Context, database, consumer string) (*Queues, error) {
 	}
 	if err != nil {
 		q.close()
-		return nil, fmt.Errorf("%s: %w", shellWord(database), err)
+		return nil, fmt.Errorf("%s: %w", quoteOrRedact(database), err)
 	}
-	q.databaseArg = shellWord(database)
+	q.databaseArg = quoteOrRedact(database)
 	return q, nil
 }
 
@@ -111,7 +111,7 @@ func connect(ctx context.Context, database string) (*Queues, error) {
 		if _, err := os.Stat(file); err != nil {
 			return nil, errors.Unwrap(err)
 		}
-		// sqlite.Open would create the file, or change the settings of another program's database.
+		// Do not use sqlite.Open: it would create a missing file, or change the settings of another program's database.
 		db, err := sql.Open("sqlite", "file:"+url.PathEscape(file)+"?mode=rw&_busy_timeout=10000&_pragma=fullfsync(1)")
 		if err != nil {
 			return nil, err
@@ -121,7 +121,8 @@ func connect(ctx context.Context, database string) (*Queues, error) {
 	if !strings.HasPrefix(database, "postgres") {
 		return nil, errors.New("want sqlite:FILE or postgres://USER@HOST/DATABASE")
 	}
-	if _, err := node.ArchiveFile(database); err != nil { // checks the URL, and keeps its password out of the error
+	// ArchiveFile is called only to validate the URL, because its error does not reveal the password.
+	if _, err := node.ArchiveFile(database); err != nil {
 		return nil, errors.Unwrap(err)
 	}
 	config, err := pgxpool.ParseConfig(database)
@@ -138,8 +139,8 @@ func connect(ctx context.Context, database string) (*Queues, error) {
 
 var needsQuotes = regexp.MustCompile(`[^\w:/.,@%+=-]`)
 
-// shellWord returns database quoted for a shell, or the placeholder DATABASE if it may contain a password.
-func shellWord(database string) string {
+// quoteOrRedact returns database quoted for a shell, or the placeholder DATABASE if it may contain a password.
+func quoteOrRedact(database string) string {
 	if redact.HasPassword(database) {
 		return "DATABASE"
 	}
@@ -149,8 +150,9 @@ func shellWord(database string) string {
 	return database
 }
 
-// diagnose returns the health of a queue. Tables that the application has not migrated yet may lack the columns for
-// process reports. diagnose then tries again, and hides the methods of delivery.Monitor, which read those columns.
+// diagnose returns the health of a queue. An outdated schema may lack the columns in which processes record their
+// heartbeats. In that case diagnose tries again with a wrapper that does not implement delivery.Monitor, so that
+// delivery.Diagnose does not read those columns.
 func (q *Queues) diagnose(ctx context.Context, s delivery.Status) (delivery.Health, error) {
 	h, err := delivery.Diagnose(ctx, q.Database, s)
 	pg, isPg := errors.AsType[*pgconn.PgError](err)

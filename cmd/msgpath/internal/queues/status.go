@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// queueState holds the figures and problems of one queue. It is a line of "msgpath delivery status --json".
+// queueState holds the counts and problems of one queue. It is a line of "msgpath delivery status --json".
 type queueState struct {
 	Cause       delivery.Cause `json:"cause,omitempty"`
 	Consumer    string         `json:"consumer"`
@@ -26,8 +26,8 @@ type queueState struct {
 	Unconfirmed int            `json:"unconfirmed"`
 }
 
-// needsAction reports whether an operator must intervene. Failing attempts and late confirmations need no action
-// until their messages are stalled.
+// needsAction reports whether an operator must intervene. Failed attempts and late confirmations alone need no action.
+// They do once the messages are stalled, which means that they have not advanced for three lease periods.
 func (s queueState) needsAction() bool {
 	return s.Dead > 0 || s.Stalled > 0 || s.Cause == delivery.CauseUnaccepted || s.Cause == delivery.CauseNoProcess
 }
@@ -59,14 +59,14 @@ func (q *Queues) readState(ctx context.Context, s delivery.Status) (queueState, 
 		if err != nil {
 			return queueState{}, err
 		}
-		for _, m := range first { // first is empty if the messages were completed meanwhile
+		for _, m := range first { // at most one message; none if all were completed since s was read
 			addProblem("%d will be retried. Message %d: %s", s.Retries, m.ID, newStuckMessage(s.Queue, m).lastReason())
 		}
 	}
 	return st, nil
 }
 
-// Show prints the queues, a sentence for each problem, and the command to type next.
+// Show prints a table of the queues, a sentence for each problem and, if messages are dead, the command to list them.
 func (q *Queues) Show(ctx context.Context, out *Output) error {
 	table := [][]string{{"consumer", "queue", "pending", "retries", "dead", "oldest", "unconfirmed", "stalled"}}
 	var advice strings.Builder

@@ -1,16 +1,16 @@
-// Command power measures how often bench-diff, with its default settings, detects a planted
-// slowdown, and how often it calls identical builds different. It prints a Markdown table and
-// exits with 1 if a goal is missed.
+// Command power measures how often bench-diff, with its default settings, detects a planted (deliberately added)
+// slowdown, and how often it reports a difference between identical builds. It prints a Markdown table of the goals
+// for these rates and for the running time, and exits with 1 if a goal is missed.
 //
-// Each trial first times identical builds (an A/A comparison) in both scenarios. Each scenario counts as a
-// comparison of its own, with the whole false-positive rate, as it would with bench-diff --scenario.
+// Each trial first times identical builds (an A/A comparison) in the micro and macro scenarios. Each scenario is judged
+// separately, as with bench-diff --scenario, so the two do not share the allowed false-positive rate.
 //
-// The program also serves as its own worker process. It plants a slowdown by computing extra hashes for each message
-// on the path zerocopy, and calibrates the number of hashes once before the trials. Only that path is timed again
-// with the slowdown. The other paths have no slowdown, so their results are taken from the preceding A/A comparison.
-// The number of rounds is taken from there too: a constant slowdown does not change the variance from which the
-// pilot chooses that number. The slowed path runs by itself, so its rounds follow each other more closely than
-// in a whole comparison.
+// The trial then times the zerocopy message path again, with the slowdown. For that, the program starts itself as a
+// worker that computes extra hashes for each message. The number of hashes is calibrated once, before the trials.
+//
+// The other paths have no slowdown, so the trial reuses their A/A results. It also reuses the A/A comparison's number
+// of rounds: bench-diff chooses that number from the variance, which a constant slowdown does not change. Unlike in
+// bench-diff, the rounds of the slowed path thus run back to back, with no rounds of other paths between them.
 package main
 
 import (
@@ -40,7 +40,7 @@ func main() {
 	flag.Parse()
 	var err error
 	if *extraHashes >= 0 {
-		err = serve(context.Background(), *extraHashes)
+		err = runWorker(context.Background(), *extraHashes)
 	} else {
 		err = runTrials(context.Background(), *trials)
 	}
@@ -49,7 +49,7 @@ func main() {
 	}
 }
 
-func serve(ctx context.Context, extraHashes int) error {
+func runWorker(ctx context.Context, extraHashes int) error {
 	o := bench.DefaultOptions()
 	o.Messages = benchdiff.DefaultMessages
 	o.OneCPU = true
@@ -66,7 +66,7 @@ func workerCommand(extraHashes int) []string {
 	return []string{os.Args[0], "-worker", strconv.Itoa(extraHashes)}
 }
 
-// measure times s for roundCount rounds, with extraHashes planted in the build after the change.
+// measure times s for roundCount rounds. It compares an unchanged worker with one that computes extraHashes.
 func measure(ctx context.Context, extraHashes, roundCount int, s verdict.Series) (benchdiff.Results, error) {
 	return benchdiff.Timing{Workers: [2][]string{workerCommand(0), workerCommand(extraHashes)}, Rounds: roundCount}.
 		Run(ctx, []verdict.Series{s})
@@ -82,19 +82,19 @@ func compare(parts ...benchdiff.Results) ([]diff.Time, error) {
 	return result.Times, nil
 }
 
-// A plantedSlowdown is a deliberate slowdown of one series, with the outcome of its trials.
+// A plantedSlowdown is a deliberate slowdown of one series (a scenario on one path), with the outcome of its trials.
 type plantedSlowdown struct {
 	verdict.Series
 	fraction    float64 // intended increase in time; 0.05 is 5 %
 	extraHashes int     // per message and node; set by calibrate
 
-	detected int       // number of trials that called the series slower
-	ratios   []float64 // the ratio that each trial reported
-	seconds  []float64 // how long each A/A comparison took to time all paths of the scenario
+	detections      int       // number of trials that reported the series as slower
+	ratios          []float64 // for each trial, the time with the slowdown divided by the time without it
+	scenarioSeconds []float64 // how long each A/A comparison took to time all paths of the scenario
 }
 
-// calibrate sets p.extraHashes. It times enough hashes for a precise measurement, and scales their number down to
-// p.fraction.
+// calibrate sets p.extraHashes to the number that slows the series by p.fraction. It measures the slowdown from many
+// hashes, which is large enough to be measured precisely, and scales their number down in proportion.
 func (p *plantedSlowdown) calibrate(ctx context.Context) error {
 	const manyHashes, roundCount = 1000, 40
 	results, err := measure(ctx, manyHashes, roundCount, p.Series)
@@ -109,11 +109,11 @@ func (p *plantedSlowdown) calibrate(ctx context.Context) error {
 	return nil
 }
 
-// runTrial times p's series with the slowdown, and records whether the slowdown is detected. The results of the
-// other series come from identical, the results of an A/A comparison.
-func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Results) error {
+// runTrial times p's series with the slowdown, and records whether the slowdown is detected. For all other series it
+// reuses identicalResults, which come from timeIdenticalBuilds.
+func (p *plantedSlowdown) runTrial(ctx context.Context, identicalResults []benchdiff.Results) error {
 	roundCount := 0
-	for _, part := range identical {
+	for _, part := range identicalResults {
 		roundCount += len(part[0].Index().RunsOf(p.Series))
 	}
 	planted, err := measure(ctx, p.extraHashes, roundCount, p.Series)
@@ -122,7 +122,7 @@ func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Re
 	}
 	parts := []benchdiff.Results{planted}
 	isOtherSeries := func(s verdict.Series, _ int) bool { return s != p.Series }
-	for _, part := range identical {
+	for _, part := range identicalResults {
 		parts = append(parts, benchdiff.Results{part[0].Only(isOtherSeries), part[1].Only(isOtherSeries)})
 	}
 	times, err := compare(parts...)
@@ -132,13 +132,13 @@ func (p *plantedSlowdown) runTrial(ctx context.Context, identical []benchdiff.Re
 	logTimes("planted", times[:1])
 	p.ratios = append(p.ratios, times[0].Ratio)
 	if times[0].Answer == diff.Slower {
-		p.detected++
+		p.detections++
 	}
 	return nil
 }
 
-// timeIdenticalBuilds times all paths in the scenario of each slowdown, with nothing planted. falsePositives is the
-// number of scenarios in which the builds were called different.
+// timeIdenticalBuilds runs an A/A comparison of all paths in the scenario of each slowdown. parts has one element per
+// scenario. falsePositives is the number of scenarios in which a difference was reported.
 func timeIdenticalBuilds(ctx context.Context, slowdowns []*plantedSlowdown) (
 	parts []benchdiff.Results, falsePositives int, err error,
 ) {
@@ -154,7 +154,7 @@ func timeIdenticalBuilds(ctx context.Context, slowdowns []*plantedSlowdown) (
 			return nil, 0, err
 		}
 		parts = append(parts, part)
-		p.seconds = append(p.seconds, time.Since(began).Seconds())
+		p.scenarioSeconds = append(p.scenarioSeconds, time.Since(began).Seconds())
 		log.Printf("%s took %.0f s", p.Scenario, time.Since(began).Seconds())
 		times, err := compare(part)
 		if err != nil {
@@ -189,13 +189,13 @@ func runTrials(ctx context.Context, trials int) error {
 	}
 	falsePositives := 0
 	for range trials {
-		parts, different, err := timeIdenticalBuilds(ctx, slowdowns)
+		identicalResults, trialFalsePositives, err := timeIdenticalBuilds(ctx, slowdowns)
 		if err != nil {
 			return err
 		}
-		falsePositives += different
+		falsePositives += trialFalsePositives
 		for _, p := range slowdowns {
-			if err := p.runTrial(ctx, parts); err != nil {
+			if err := p.runTrial(ctx, identicalResults); err != nil {
 				return err
 			}
 		}
@@ -215,15 +215,15 @@ func report(slowdowns []*plantedSlowdown, trials, falsePositives int) (missedErr
 	}
 	for _, p := range slowdowns {
 		addRow(fmt.Sprintf("%.0f %% planted in %s", 100*p.fraction, p.Name()), "slower in 9 of 10",
-			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detected, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detected >= 9*trials)
+			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detections, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detections >= 9*trials)
 	}
 	addRow("identical builds, all paths of one scenario", "different in at most 1 of 20",
 		fmt.Sprintf("%d of %d", falsePositives, trials*len(slowdowns)), 20*falsePositives <= trials*len(slowdowns))
 	limit := rounds.Limit.Seconds()
 	for _, p := range slowdowns {
 		addRow("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit),
-			fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)),
-			slices.Max(p.seconds) <= limit)
+			fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.scenarioSeconds), slices.Max(p.scenarioSeconds)),
+			slices.Max(p.scenarioSeconds) <= limit)
 	}
 	fmt.Print(verdict.Table(rows, len(rows[0]), true))
 	return missedErr
