@@ -125,7 +125,8 @@ func (d dependency) legalFiles() ([]string, error) {
 				return fs.SkipDir
 			}
 		case path.Ext(name) == ".go": // source code, even if it is named like notice_response.go
-		case licenseNamePattern.MatchString(entry.Name()), noticeNamePattern.MatchString(entry.Name()), isLicenseFolder(path.Dir(name)):
+		case licenseNamePattern.MatchString(entry.Name()), noticeNamePattern.MatchString(entry.Name()),
+			isLicenseFolder(path.Dir(name)):
 			files = append(files, name)
 		}
 		return nil

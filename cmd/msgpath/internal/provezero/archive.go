@@ -39,7 +39,9 @@ const (
 
 // blockByPkgIndex says which block defines a referenced symbol. A reference is a package index and a symbol index.
 // The keys are goobj's predeclared package indexes: PkgIdxNone, PkgIdxHashed64, PkgIdxHashed and PkgIdxSelf.
-var blockByPkgIndex = map[int]int{1<<31 - 1: blockNonPkgDefs, 1<<31 - 2: blockHashed64Defs, 1<<31 - 3: blockHashedDefs, 1<<31 - 5: blockSymbolDefs}
+var blockByPkgIndex = map[int]int{
+	1<<31 - 1: blockNonPkgDefs, 1<<31 - 2: blockHashed64Defs, 1<<31 - 3: blockHashedDefs, 1<<31 - 5: blockSymbolDefs,
+}
 
 // errUnknownFormat is returned if readArchive cannot parse an archive. compileObjects then falls back to objdump.
 var errUnknownFormat = errors.New("unknown object format")
@@ -57,11 +59,13 @@ func readArchive(path string) (o object, err error) {
 			o, err = object{}, errUnknownFormat
 		}
 	}()
-	for file = file[len("!<arch>\n"):]; !bytes.HasPrefix(file, []byte("_go_.o ")); {
+	file = file[len("!<arch>\n"):]
+	for !bytes.HasPrefix(file, []byte("_go_.o ")) {
 		size, _ := strconv.Atoi(string(bytes.TrimSpace(file[48:58])))
 		file = file[60+size+size%2:]
 	}
-	if _, file, _ = bytes.Cut(file, []byte("\n!\n")); !bytes.HasPrefix(file, []byte(objectMagic)) {
+	_, file, _ = bytes.Cut(file, []byte("\n!\n"))
+	if !bytes.HasPrefix(file, []byte(objectMagic)) {
 		return o, errUnknownFormat
 	}
 

@@ -99,7 +99,8 @@ func (x *executable) countersSymbols(countersPath string) (found []string) {
 // findSiteNames returns each name in sites for which name+suffix occurs in x.literalRegions.
 func (x *executable) findSiteNames(sites []string, suffix string) (found []string) {
 	for _, site := range sites {
-		if slices.ContainsFunc(x.literalRegions, func(region []byte) bool { return bytes.Contains(region, []byte(site+suffix)) }) {
+		hasName := func(region []byte) bool { return bytes.Contains(region, []byte(site+suffix)) }
+		if slices.ContainsFunc(x.literalRegions, hasName) {
 			found = append(found, site)
 		}
 	}

@@ -67,7 +67,8 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 // Otherwise it prints why not, and sets the exit code to 1. whyIfNotStuck is that explanation if findStuck does not
 // find the message, that is, if the message is completed, has not been attempted, or does not exist.
 func (q *Queues) applyToEach(ctx context.Context, out *Output, ids []int64, reason string,
-	action func(ctx context.Context, queue int64, ids []int64, reason string) (int, error), pastTense, whyIfNotStuck string,
+	action func(ctx context.Context, queue int64, ids []int64, reason string) (int, error),
+	pastTense, whyIfNotStuck string,
 ) error {
 	for _, id := range ids {
 		n := 0

@@ -116,8 +116,8 @@ func direction(q delivery.Queue) string {
 // lastReason returns why the last attempt failed.
 func (m stuckMessage) lastReason() string {
 	for _, e := range slices.Backward(m.History) {
-		if reason := cmp.Or(e.Reason, e.What); e.Attempt != 0 { // an operator's actions have Attempt 0
-			return printable(reason)
+		if e.Attempt != 0 { // an operator's actions have Attempt 0
+			return printable(cmp.Or(e.Reason, e.What))
 		}
 	}
 	return "the reason is not known"

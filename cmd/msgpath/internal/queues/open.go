@@ -85,10 +85,12 @@ func Open(ctx context.Context, database, consumer string) (*Queues, error) {
 	}
 	if version < latest {
 		q.outdatedErr = fmt.Errorf("%s: the tables have version %d, and this msgpath is made for %d: start the upgraded application, "+
-			"which calls Migrate, or use the msgpath of the application's release", quoteOrRedact(database), version, latest)
+			"which calls Migrate, or use the msgpath of the application's release",
+			quoteOrRedact(database), version, latest)
 	}
 	pg, isPg := errors.AsType[*pgconn.PgError](err)
-	if isPg && pg.Code == "42P01" || err != nil && strings.Contains(err.Error(), "no such table") {
+	isMissingTable := isPg && pg.Code == "42P01" || err != nil && strings.Contains(err.Error(), "no such table")
+	if isMissingTable {
 		err = errors.New("there are no tables of package delivery: no application has used it with this database")
 	}
 	if err == nil && consumer != "" {
@@ -156,7 +158,8 @@ func quoteOrRedact(database string) string {
 func (q *Queues) diagnose(ctx context.Context, s delivery.Status) (delivery.Health, error) {
 	h, err := delivery.Diagnose(ctx, q.Database, s)
 	pg, isPg := errors.AsType[*pgconn.PgError](err)
-	if isPg && pg.Code == "42703" || err != nil && strings.Contains(err.Error(), "no such column") {
+	isMissingColumn := isPg && pg.Code == "42703" || err != nil && strings.Contains(err.Error(), "no such column")
+	if isMissingColumn {
 		return delivery.Diagnose(ctx, struct{ delivery.Operator }{q.Database}, s)
 	}
 	return h, err

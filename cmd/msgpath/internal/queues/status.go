@@ -46,7 +46,8 @@ func (q *Queues) readState(ctx context.Context, s delivery.Status) (queueState, 
 	if s.Dead > 0 {
 		addProblem("%d dead, no longer retried", s.Dead)
 	}
-	switch detail := printable(h.Trouble.Detail); {
+	detail := printable(h.Trouble.Detail)
+	switch {
 	case h.Stalled > 0:
 		addProblem("%d stalled: %s", h.Stalled, detail)
 	case h.Trouble.Cause == delivery.CauseUnconfirmed && h.Unconfirmed > 0:

@@ -96,7 +96,8 @@ type plantedSlowdown struct {
 // calibrate sets p.extraHashes to the number that slows the series by p.fraction. It measures the slowdown from many
 // hashes, which is large enough to be measured precisely, and scales their number down in proportion.
 func (p *plantedSlowdown) calibrate(ctx context.Context) error {
-	const manyHashes, roundCount = 1000, 40
+	const manyHashes = 1000
+	const roundCount = 40
 	results, err := measure(ctx, manyHashes, roundCount, p.Series)
 	if err != nil {
 		return err
@@ -215,14 +216,16 @@ func report(slowdowns []*plantedSlowdown, trials, falsePositives int) (missedErr
 	}
 	for _, p := range slowdowns {
 		addRow(fmt.Sprintf("%.0f %% planted in %s", 100*p.fraction, p.Name()), "slower in 9 of 10",
-			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detections, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detections >= 9*trials)
+			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detections, trials, 100*(verdict.Median(p.ratios)-1)),
+			10*p.detections >= 9*trials)
 	}
 	addRow("identical builds, all paths of one scenario", "different in at most 1 of 20",
 		fmt.Sprintf("%d of %d", falsePositives, trials*len(slowdowns)), 20*falsePositives <= trials*len(slowdowns))
 	limit := rounds.Limit.Seconds()
 	for _, p := range slowdowns {
 		addRow("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit),
-			fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.scenarioSeconds), slices.Max(p.scenarioSeconds)),
+			fmt.Sprintf("median %.0f s, maximum %.0f s",
+				verdict.Median(p.scenarioSeconds), slices.Max(p.scenarioSeconds)),
 			slices.Max(p.scenarioSeconds) <= limit)
 	}
 	fmt.Print(verdict.Table(rows, len(rows[0]), true))
