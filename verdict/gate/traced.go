@@ -15,7 +15,7 @@ import (
 )
 
 // Traced records the work per message, that is the count and bytes of one kind of event, in an earlier trace.
-// A limit with a Traced fails whenever a comparison of the run with that trace would fail.
+// A limit with a Traced fails if that work has risen, by the same rule as a comparison of the run with that trace.
 type Traced struct {
 	Count  *Number
 	Steady *Number // Count, adjusted so that it does not depend on sizes, buffer growth or scheduling

@@ -44,8 +44,8 @@ func parseNumber(cell, decimalMark string) (float64, bool) {
 	return v, err == nil
 }
 
-// Notation infers the table's decimal mark from the given columns. A cell such as "1.5" shows the mark, because it is
-// a number with only one of "." and ","; "2.000" does not. Notation returns an error if two cells show different marks.
+// Notation infers the table's decimal mark from the given numeric columns. A cell such as "1.5" shows the mark, because
+// it is valid with only one mark. "2.000" is valid with either. It is an error if two cells show different marks.
 func (t *Table) Notation(columns []int) (Notation, error) {
 	n := Notation{isCommaSeparated: t.delimiter == ','}
 	decidingCell := ""
