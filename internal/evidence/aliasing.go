@@ -7,13 +7,13 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A Loan says how code got bytes that it does not own. It is the [verdict.AliasUse.Kind].
+// A Loan says how code came to use bytes that it does not own. It is the type of the values of [verdict.AliasUse.Kind].
 type Loan string
 
 // The kinds of loans.
 const (
-	LoanUncopied Loan = "uncopied" // the base (the code before the change) copied the bytes
-	LoanReused   Loan = "reused"   // the base allocated the bytes for each use
+	LoanUncopied Loan = "uncopied" // the base (the code before the change) copied the bytes, and the change does not
+	LoanReused   Loan = "reused"   // the base allocated a buffer for each use, and the change reuses one
 	LoanString   Loan = "string"   // a string was made of the bytes without a copy
 	LoanPool     Loan = "pool"     // the bytes are from a sync.Pool
 	LoanBufio    Loan = "bufio"    // the bytes are in a buffer of package bufio
@@ -26,7 +26,7 @@ func LoanOf(use verdict.AliasUse) Loan { return Loan(use.Kind) }
 // IsRemovedCopy reports whether the loan exists because the change removed a copy or an allocation.
 func (l Loan) IsRemovedCopy() bool { return l == LoanUncopied || l == LoanReused }
 
-// An Ending says why borrowed bytes stopped being valid. It is the [verdict.AliasUse.After].
+// An Ending says why borrowed bytes stopped being valid. It is the type of the values of [verdict.AliasUse.After].
 type Ending string
 
 // The endings of loans.
@@ -36,9 +36,9 @@ const (
 	EndReturned    Ending = "returned"    // the method that borrowed the bytes has returned
 	EndOverwritten Ending = "overwritten" // a known call has reused the buffer
 	EndChanged     Ending = "changed"     // unknown code has overwritten the bytes
-	EndWritten     Ending = "written"     // another holder has written to the bytes
+	EndWritten     Ending = "written"     // other code that shares the bytes has written to them
 
-	// EndShared does not end the loan: the bytes are valid, and only outlive a call. It is never a fault.
+	// EndShared means that the bytes have outlived a call, but are still valid. It is never a fault.
 	// [verdict.CopyOutlives] says the same about a removed copy.
 	EndShared Ending = "shared"
 )
@@ -46,21 +46,23 @@ const (
 // EndingOf returns the ending of the loan of a use.
 func EndingOf(use verdict.AliasUse) Ending { return Ending(use.After) }
 
-// IsRelease reports whether the holder has lost the memory, and not only its content.
+// IsRelease reports whether the borrower had to give the memory back, as opposed to its content being overwritten.
 func (e Ending) IsRelease() bool { return e == EndPut || e == EndAdvanced || e == EndReturned }
 
-// IsKnownFromPut reports whether only the line of the Put is known for the pooled bytes of a use. No loan was
-// recorded for such bytes, because their buffer was empty at Get or has grown since.
+// IsKnownFromPut reports whether use is of pooled bytes for which the line of the Put is known, but not that of the
+// Get. The Get was not recorded because the buffer was empty then, or has grown since.
 func IsKnownFromPut(use verdict.AliasUse) bool {
 	return LoanOf(use) == LoanPool && use.Lent == use.Released
 }
 
-// NewUses returns the uses of invalid bytes in after that are not in before. The certain ones were introduced by the
-// change. The base may have the doubtful ones too, in tests that did not run there or only in some runs.
+// NewUses returns the uses of invalid bytes in after that are not in before. certain has those that the change has
+// introduced. doubtful has those that the base may have too, because some of its tests did not run or because the use
+// shows only in some runs.
 //
-// A use of bytes that the base copied is new by construction. Any other use is old if the base has one with the same
-// borrower and release. Only the first use of a loan is seen, and in concurrent code it is a matter of chance which
-// use comes first. So the line of the use must agree only if a changed line is involved.
+// A use of bytes that the base copied is always new. Any other use is old if the base has one whose bytes were borrowed
+// and released in the same way and at the same lines. The line that uses the bytes must match only if a changed line is
+// involved. That is because only the first use of borrowed bytes is recorded, and in concurrent code chance decides
+// which use comes first.
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
@@ -80,19 +82,19 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	return certain, doubtful
 }
 
-// RemovedCopies groups the findings about shared bytes by what the verdict says about them.
+// RemovedCopies groups the lines at which a change newly shares bytes, as by removing a copy, by their verdict.
 type RemovedCopies struct {
-	Unsafe    []verdict.AliasCopy // copies for which a use of invalid bytes is reported
+	Unsafe    []verdict.AliasCopy // the bytes are used after they became invalid, and the user has not accepted that
 	ToReview  []verdict.AliasCopy
-	Accepted  []verdict.AliasCopy // copies whose review, or each of whose uses, is accepted
-	Contained []verdict.AliasCopy
-	Unshared  []verdict.AliasCopy
+	Accepted  []verdict.AliasCopy // the user has accepted the line, or each invalid use of its bytes
+	Contained []verdict.AliasCopy // see verdict.CopyContained
+	Unshared  []verdict.AliasCopy // see verdict.CopyUnshared
 }
 
-// SortCopies puts each removed copy into exactly one group. uses are the certain ones of [NewUses].
+// SortCopies puts each removed copy into exactly one group. uses is the result certain of [NewUses].
 //
-// A copy needs a review unless it belongs to another group. So does a copy whose only invalid use is doubtful, so
-// that no copy passes unmentioned.
+// ToReview gets each copy that fits no other group. That includes a copy whose only invalid use is doubtful, so that
+// the copy is still reported.
 func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted RemovedCopies) {
 	for _, c := range copies {
 		copyUses := usesOf(c, uses)
@@ -112,7 +114,7 @@ func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted Rem
 	return sorted
 }
 
-// usesOf returns the uses whose Lent or Changed line is the line of the removed copy c. If c is known to be invalid,
+// usesOf returns the uses whose Lent or Changed line is the line of the removed copy c. If c has the state CopyInvalid,
 // any line of its function matches, because a call stack may name another line of the same statement.
 func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (found []verdict.AliasUse) {
 	isCopy := func(line verdict.CodeLine) bool {
@@ -126,8 +128,8 @@ func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (found []verdict.Alias
 	return found
 }
 
-// isSameLine reports whether a and b are the same line in two versions of the code. The line may have moved, and
-// either its text or the name of its function may have changed. Any two lines in test files count as the same.
+// isSameLine reports whether a and b may be the same line in two versions of the code. It ignores line numbers, and
+// requires only the same function or the same text. Any two lines in test files count as the same.
 func isSameLine(a, b verdict.CodeLine) bool {
 	inTest := func(l verdict.CodeLine) bool { return strings.Contains(l.At, "_test.go:") }
 	return a.Function == b.Function || a.Text != "" && a.Text == b.Text || inTest(a) && inTest(b)

@@ -13,7 +13,7 @@ import (
 // HasExactBytes reports whether both sides of p had the same workload and have exact bytes for each call site.
 func (c *Comparison) HasExactBytes(p Pair) bool {
 	lacksBytes := func(f verdict.Fact) bool { return f.Count > 0 && f.Bytes == 0 }
-	// A reader stores rounded bytes as samples, under the name of the exact metric.
+	// If a result file has only rounded bytes, they are stored as samples under the name of the exact metric.
 	isRounded := func(s verdict.Sample) bool { return verdict.IsExact(s.Metric) }
 	for _, side := range []*verdict.Record{c.Before.Of(p.Series), c.After.Of(p.Series)} {
 		if slices.ContainsFunc(side.Facts, lacksBytes) || slices.ContainsFunc(side.Samples, isRounded) {
@@ -39,8 +39,9 @@ func (c *Comparison) OtherWorkload(p Pair) string {
 	return ""
 }
 
-// A workload is what a record says about its messages. A lock has only the description, which
-// includes the profile of message sizes. The published CSV has only the profile.
+// A workload is what a record says about the messages that were sent. profile names the mix of message sizes, and
+// description is a longer text that includes the profile. A lock file has only the description, and the published
+// baseline CSV has only the profile.
 type workload struct{ description, profile string }
 
 func workloadOf(settings map[string]string) workload {

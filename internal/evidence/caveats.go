@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Caveats returns notes on what a verdict on the traces of r does not establish.
+// Caveats returns notes on the limitations of a verdict on the traces in r, such as runs with too few messages.
 func Caveats(r verdict.Record) (notes []string) {
 	var shortRuns, withoutAllocs []string
 	for _, run := range r.Runs {

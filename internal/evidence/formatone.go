@@ -71,8 +71,9 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 	return view
 }
 
-// formatOneFacts adds up chains as format 1 did. That format treated benchmarks with equally many messages as one set
-// of messages, so their counts add up. Of several such sets, the one with the highest count gives the fact of a place.
+// formatOneFacts adds up chains, the events of single call stacks, as format 1 did. That format assumed that benchmarks
+// with equally many messages work on the same messages, and added their counts. If several such sums exist for a call
+// site and event, the highest becomes the fact.
 func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.Chain) (facts []verdict.Fact, lines []verdict.Line) {
 	type key struct {
 		verdict.Place
@@ -121,8 +122,8 @@ func formatOneChains(chains []verdict.Chain, size float64, old verdict.Record) [
 			return f.Event == c.Event && (f.Path == verdict.Messages) == onMessages && hasSite
 		})
 	}
-	// Format 1 counted libraries only if the program's own code had no event. It gave buffers other than the messages
-	// series of their own.
+	// Format 1 counted libraries only if the program's own code had no event. It put work on buffers other than the
+	// messages into separate series.
 	anyOwn := slices.ContainsFunc(chains, isOwn)
 	return slices.DeleteFunc(chains, func(c verdict.Chain) bool { return !isInOld(c, true) && (anyOwn && !isOwn(c) || isInOld(c, false)) })
 }

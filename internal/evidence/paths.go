@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// BaselinePath is the path (variant of the code) that reproduces the relay of the published CSV. That CSV has no
-// path column.
+// BaselinePath is the Series.Path of the variant of the code that reproduces the relay measured in the published
+// baseline CSV. That CSV has no path column, so its own series have an empty path.
 const BaselinePath = "baseline"
 
 // PathsAligned is the note for a [Pair] whose field Foreign is set.
@@ -24,33 +24,34 @@ func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Serie
 	counterpart := map[string]string{"": BaselinePath, BaselinePath: ""}
 	for s := range inBefore {
 		path, ok := counterpart[s.Path]
-		to := verdict.Series{Scenario: s.Scenario, Path: path}
-		if ok && !inAfter[s] && inAfter[to] && !inBefore[to] {
-			newNames[s] = to
-			renamed[to] = true
+		newName := verdict.Series{Scenario: s.Scenario, Path: path}
+		if ok && !inAfter[s] && inAfter[newName] && !inBefore[newName] {
+			newNames[s] = newName
+			renamed[newName] = true
 		}
 	}
 	return before.Renamed(newNames), renamed
 }
 
-// StandsForBaseline reports whether a limit on [BaselinePath] applies to s, because s is from
-// a CSV without paths. x is the index of a record that [Check] has returned.
+// StandsForBaseline reports whether s is treated as if it had the path [BaselinePath], so that a budget's limits for
+// that path apply to it. That holds if s is from a CSV without paths. x is the index of a record that [Check] has
+// returned.
 func StandsForBaseline(x *verdict.Index, s verdict.Series) bool {
 	isPathless := s.Path == "" && FormatOf(x.Of(s).Runs[0]) == format.CSV
 	return isPathless && !x.Has(verdict.Series{Scenario: s.Scenario, Path: BaselinePath})
 }
 
-// IsSelection reports whether part is what remains of whole after choosing some scenarios and
-// some paths. It is not if a series was renamed, or one of the chosen combinations is missing.
+// IsSelection reports whether part has exactly the series of whole that match some set of scenarios and some set of
+// paths. The result is false if a series was renamed, or if part lacks one of those combinations.
 func IsSelection(part, whole verdict.Record) bool {
 	part, _ = alignPaths(part, whole)
-	ran := setOf(part.Series())
+	inPart := setOf(part.Series())
 	scenarios, paths := make(map[string]bool), make(map[string]bool)
-	for s := range ran {
+	for s := range inPart {
 		scenarios[s.Scenario], paths[s.Path] = true, true
 	}
 	chosen := slices.DeleteFunc(whole.Series(), func(s verdict.Series) bool { return !scenarios[s.Scenario] || !paths[s.Path] })
-	return maps.Equal(ran, setOf(chosen))
+	return maps.Equal(inPart, setOf(chosen))
 }
 
 func setOf[T comparable](all []T) map[T]bool {

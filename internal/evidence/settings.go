@@ -17,8 +17,8 @@ func SettingDiffers(a, b *verdict.Record, name string) bool {
 	return a.Settings[name] != b.Settings[name] && (bothHaveSetting || !isCSV(a) || !isCSV(b))
 }
 
-// TraceChanges compares the settings of two traces. It returns a clause for each setting by which the trace after
-// a change may miss work that the trace before it counted.
+// TraceChanges compares the settings of two traces. It returns a description of each difference that may make the
+// second trace miss work that the first one counted.
 func TraceChanges(before, after map[string]string) (clauses []string) {
 	if name := verdict.SettingMinBytes; before[name] != after[name] {
 		clauses = append(clauses, fmt.Sprintf("min-bytes was %s and is %s, so trace both sides with the same", before[name], after[name]))
@@ -29,8 +29,8 @@ func TraceChanges(before, after map[string]string) (clauses []string) {
 	return clauses
 }
 
-// DroppedEvents returns the events of --event that the settings before have and the settings after lack. An event
-// counts as renamed, and not as dropped, if there are still as many of its kind.
+// DroppedEvents returns the events that were added with --event in the settings before, and are not in the settings
+// after. An event counts as renamed, and not as dropped, if after has at least as many of its kind, such as decode.
 func DroppedEvents(before, after map[string]string) (dropped []string) {
 	eventsBefore, eventsAfter := eventsByKind(before), eventsByKind(after)
 	for kind, events := range eventsBefore {
@@ -46,7 +46,8 @@ func DroppedEvents(before, after map[string]string) (dropped []string) {
 func eventsByKind(settings map[string]string) map[string][]string {
 	all := make(map[string][]string)
 	for event := range strings.FieldsSeq(settings[verdict.SettingEvents]) {
-		if kind, _, _ := strings.Cut(event, "="); !slices.Contains(all[kind], event) { // a flag may repeat the settings file
+		// The same event may be given both in a flag and in the settings file.
+		if kind, _, _ := strings.Cut(event, "="); !slices.Contains(all[kind], event) {
 			all[kind] = append(all[kind], event)
 		}
 	}

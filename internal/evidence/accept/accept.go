@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// A List describes how a settings file writes the list under its key accept, so that new entries can match. The zero
-// value stands for a file without that key.
+// A List describes how msgpath-trace.yaml formats the list under the key "accept", so that suggested entries can be
+// formatted the same way. The zero value stands for a file without that key.
 type List struct {
 	Form   Form
 	Indent int // number of spaces before the dashes of a Block
 }
 
-// A Form is how a file writes the list.
+// A Form is the YAML style of the list.
 type Form int
 
 // Values of a Form.
@@ -24,9 +24,9 @@ const (
 	Flow               // the entries stand between square brackets
 )
 
-// Instructions returns a sentence that tells the user what to do, and the lines of YAML that accept the findings ids
-// once the user has filled in the reasons. Both are empty if ids is. YAML allows a key only once, so the lines
-// include the key accept only if the file lacks it or has it without entries.
+// Instructions tells the user how to accept the findings with the given ids. It returns a sentence that says what to
+// do, and the lines of YAML to paste, in which the user must fill in the reasons. Both are empty if ids is. YAML allows
+// a key only once, so the lines include the key "accept" only if the file lacks it or has it without entries.
 func (l List) Instructions(ids ...string) (sentence string, entries []string) {
 	if len(ids) == 0 {
 		return "", nil
@@ -69,8 +69,8 @@ func (l List) Text(ids ...string) string {
 	return sentence + "\n" + strings.Join(entries, "\n") + "\n"
 }
 
-// Markdown returns the instructions as an item of a list, or "" if ids is empty. The entries are an indented code
-// block, because no text in an entry can end such a block.
+// Markdown returns the instructions as an item of a Markdown list, or "" if ids is empty. The entries are in an
+// indented code block, because text in an entry could end a fenced one.
 func (l List) Markdown(ids ...string) string {
 	sentence, entries := l.Instructions(ids...)
 	if sentence == "" {

@@ -97,7 +97,7 @@ func Of(name string) Kind { return byName[name] }
 // CountedBy returns the kind whose events a metric such as "hashes/msg" counts, or Unknown.
 func CountedBy(metric string) Kind { return byCountMetric[metric] }
 
-// SizedBy returns the kind whose bytes a metric such as "hashed bytes/msg" adds up, or Unknown.
+// SizedBy returns the kind that a metric of bytes, such as "hashed bytes/msg", belongs to, or Unknown.
 func SizedBy(metric string) Kind { return byBytesMetric[metric] }
 
 // String returns the name of the kind in records and files, such as "id_hash".
@@ -127,8 +127,8 @@ func (k Kind) HasCounter() bool { return k.has(counter) }
 // IsTraced reports whether msgpath trace counts the kind. A trace counts the hash for a gossip id as Hash, not IDHash.
 func (k Kind) IsTraced() bool { return k.has(traced) }
 
-// IsCost reports whether the kind is an allocation or a system call. Costs say nothing about the
-// number or the size of the messages. Traces count them since format 3.
+// IsCost reports whether the kind is an allocation or a system call. Such events cannot be used to infer the number or
+// the size of the messages. Traces count them since format 3.
 func (k Kind) IsCost() bool { return k.has(cost) }
 
 // CanBeBatched reports whether one event may handle several messages.

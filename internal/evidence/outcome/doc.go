@@ -1,5 +1,4 @@
 // Package outcome ranks the outcomes of verdicts, and gives each kind of [Problem] its outcome.
 //
-// An outcome is an exit code. The codes are not in the order of their rank, so they are never
-// compared as numbers.
+// An outcome is an exit code. A higher code is not always a worse outcome, so use [Compare] to compare two.
 package outcome

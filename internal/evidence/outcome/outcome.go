@@ -9,8 +9,8 @@ import (
 const (
 	Passed     = 0
 	Failed     = 1 // something got worse, or exceeds its limit
-	Invalid    = 3 // a run proves nothing
-	Unexamined = 4 // something that was to be examined was not
+	Invalid    = 3 // a run is unusable, so its figures prove nothing
+	Unexamined = 4 // something that should have been checked could not be
 )
 
 // ranking has the outcomes from the best to the worst.
@@ -22,7 +22,7 @@ var ranking = []int{Passed, Unexamined, Failed, Invalid}
 // Compare returns a positive number if a is worse than b, a negative one if it is better, and else 0.
 func Compare(a, b int) int { return cmp.Compare(rank(a), rank(b)) }
 
-// rank returns the index of code in ranking. An exit code that is no outcome ranks worst, so that it is never hidden.
+// rank returns the index of code in ranking. An unknown exit code ranks worst, so that it is never hidden.
 func rank(code int) int {
 	if i := slices.Index(ranking, code); i >= 0 {
 		return i

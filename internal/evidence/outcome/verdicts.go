@@ -6,10 +6,10 @@ const (
 	VerdictUnsafe          = "UNSAFE" // a failure that corrupts data
 	VerdictWorse           = "WORSE"
 	VerdictNothingCompared = "NOTHING COMPARED"
-	VerdictReview          = "REVIEW"   // a removed copy about which the tests leave a question
+	VerdictReview          = "REVIEW"   // a copy was removed, and the tests do not show whether that is safe
 	VerdictCostlier        = "COSTLIER" // a rise that does not fail the comparison
 	VerdictBetter          = "BETTER"
 	VerdictSame            = "SAME"
-	VerdictNotCompared     = "NOT COMPARED" // the base of a change has nothing valid to compare with
+	VerdictNotCompared     = "NOT COMPARED" // the code before the change has no valid run to compare with
 	VerdictCheaper         = "CHEAPER"
 )

@@ -8,11 +8,12 @@ import (
 
 // Tolerances of allocations, traced or sampled, and of system calls.
 const (
-	halfEvent           = 0.5  // events per message; separates one more event from no change
-	allocatedBytesShare = 0.02 // share of the bytes before the change
-	// Allocations may also rise by copiedShare of an iteration's copies, and allocated bytes by that share of the copied
-	// bytes. An iteration with thousands of copies is long enough for timers and garbage collections to recur in it.
-	copiedShare = 0.001
+	halfEvent               = 0.5  // events per message; halfway between no change and one more event
+	allocatedBytesTolerance = 0.02 // share of the bytes before the change
+	// tolerancePerCopy is the rise in allocations that is tolerated for each copy that an iteration makes, and the rise
+	// in allocated bytes for each byte that it copies. An iteration with thousands of copies takes so long that timers
+	// and garbage collections occur in every iteration.
+	tolerancePerCopy = 0.001
 )
 
 // costRise is [Rise] for allocations and system calls.
@@ -28,23 +29,25 @@ func costRise(before, after Work) Measure {
 	return Unchanged
 }
 
-// costTolerance returns by how many allocations or system calls per message a run may exceed the run before.
-func costTolerance(before Work) float64 { return max(halfEvent, copiedShare*before.Copies.Count) }
+// costTolerance returns how many more allocations or system calls per message than in before are tolerated.
+func costTolerance(before Work) float64 { return max(halfEvent, tolerancePerCopy*before.Copies.Count) }
 
-// steadyAllocationsRose reports whether the program's own code allocates more often for every message.
+// steadyAllocationsRose reports whether the traced program's own code allocates more often for every message.
 //
-// The raw count must confirm at least half of the rise, because existing allocations can also become
-// steady: own code takes them over from a library, two lines that alternated become one, or a varying
-// number happens to be whole. Noise at another call site does not confirm such a rise.
+// The steady count has only the allocations that every message makes, so it can rise without any new allocation: the
+// program takes an allocation over from a library, two lines that took turns are merged, or a varying count happens to
+// be a whole number. So the raw count, which has all allocations, must rise by more than half as much. Changes that
+// backgroundRise attributes to noise do not count towards that.
 func steadyAllocationsRose(before, after Work) bool {
-	steady := after.Steady - before.Steady
-	raw := after.Count - before.Count - backgroundRise(before, after)
-	return steady-reclassifiedAsSteady(before, after) > costTolerance(before) && raw > max(halfEvent, steady/2)
+	steadyRise := after.Steady - before.Steady
+	rawRise := after.Count - before.Count - backgroundRise(before, after)
+	return steadyRise-reclassifiedAsSteady(before, after) > costTolerance(before) &&
+		rawRise > max(halfEvent, steadyRise/2)
 }
 
-// reclassifiedAsSteady returns the part of the steady count's rise that has no new allocations at its own call site.
-// Unchanged code shows such a rise against the lock of an earlier release, which left the allocations of more small
-// functions out of the steady count.
+// reclassifiedAsSteady returns by how much the steady counts of call sites rose beyond their raw counts. Those
+// allocations are not new, but were not classified as steady before. This happens when unchanged code is compared with
+// a lock file from an earlier msgpath, which excluded more small functions from the steady count.
 func reclassifiedAsSteady(before, after Work) (count float64) {
 	baseline := before.amountsBySite()
 	for _, site := range after.Sites {
@@ -64,9 +67,9 @@ func (w Work) amountsBySite() map[string]Amount {
 	return amounts
 }
 
-// backgroundRise returns the rise of the raw count at the call sites that both runs have, and that
-// have no steady allocation in either. Those sites belong to a library's goroutines, whose noise would hide one
-// more allocation.
+// backgroundRise returns the rise of the raw count at the call sites that both runs have, and that have no steady
+// allocation in either. Such sites belong to a library's goroutines. Their counts vary by chance, which could hide one
+// new allocation elsewhere.
 func backgroundRise(before, after Work) (rise float64) {
 	baseline := before.amountsBySite()
 	for _, site := range after.Sites {
@@ -78,34 +81,34 @@ func backgroundRise(before, after Work) (rise float64) {
 	return rise
 }
 
-// SteadyBytesRose reports whether every message allocates more bytes, in any code. The raw bytes must
-// have changed by at least half as much, for the reason given at steadyAllocationsRose.
+// SteadyBytesRose reports whether every message allocates more bytes, in the program or its libraries. The total bytes
+// must have changed by more than half as much as the steady bytes, for the reason given at steadyAllocationsRose.
 func SteadyBytesRose(before, after Work) bool {
-	slack := allocatedBytesShare*before.SteadyBytes + copiedShare*before.Copies.Bytes + minEventBytes
-	high := before.SteadyBytes + slack
+	slack := allocatedBytesTolerance*before.SteadyBytes + tolerancePerCopy*before.Copies.Bytes + minEventBytes
+	maxSteadyBytes := before.SteadyBytes + slack
 	if !SameSize(before, after) {
 		steadyPart := before
 		steadyPart.Bytes = before.SteadyBytes
-		_, high = ByteRange(steadyPart, after)
+		_, maxSteadyBytes = ByteRange(steadyPart, after)
 	}
-	steady := after.SteadyBytes - before.SteadyBytes
-	raw := math.Abs(after.Bytes - before.Bytes)
-	return after.SteadyBytes > high && raw > max(slack, steady/2)
+	steadyRise := after.SteadyBytes - before.SteadyBytes
+	rawChange := math.Abs(after.Bytes - before.Bytes)
+	return after.SteadyBytes > maxSteadyBytes && rawChange > max(slack, steadyRise/2)
 }
 
-// rawCountRose reports whether a rise of the raw count is worth mentioning. Unless both counts are
-// whole numbers they include scheduling noise, and must rise by about one event and by half.
+// rawCountRose reports whether the raw count rose enough to be reported. Unless both counts are whole numbers, they
+// include scheduling noise. The rise must then be about one event per message or more, and over 50 %.
 func rawCountRose(before, after Work) bool {
-	events := after.Count - before.Count
+	rise := after.Count - before.Count
 	isExact := isWholeCount(before.Count) && isWholeCount(after.Count)
-	isLarge := events > max(1-countTolerance, before.Count/2)
-	return events > costTolerance(before) && (isExact || isLarge)
+	isLarge := rise > max(1-countTolerance, before.Count/2)
+	return rise > costTolerance(before) && (isExact || isLarge)
 }
 
-// IsAdvisory reports whether c is only reported, and cannot fail a comparison. Work on a message's bytes is never
-// advisory. Allocations and system calls are advisory unless costsEnforced is true. Even then a change of their raw
-// figures is advisory, because those include scheduling noise, unless repeated runs have confirmed it. System
-// calls have only raw figures, which nothing confirms.
+// IsAdvisory reports whether the change c is only reported, and cannot fail a comparison. Only changes in allocations
+// and system calls can be advisory, and all of those are if costsEnforced is false. If it is true, a change is advisory
+// if it shows only in the raw figures, which include scheduling noise, and repeated runs have not confirmed it. That
+// covers every change in system calls, which have no steady figures and are never confirmed.
 func IsAdvisory(kind event.Kind, c Change, costsEnforced bool) bool {
 	return kind.IsCost() && (!costsEnforced || !c.By.IsSteady() && !c.IsConfirmed)
 }

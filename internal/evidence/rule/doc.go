@@ -2,9 +2,10 @@
 // Package evidence lists the order in which a verdict applies them.
 //
 // The two sides of a comparison are the runs before and after a change. The steady count of a trace is its count
-// without the dependence on sizes, buffer growth and scheduling: a message that is read in five chunks counts once.
+// without the effects of sizes, buffer growth and scheduling: a message that is read in five chunks counts once.
 // The raw count has every event. A cost is an allocation or a system call. Own code is the code of the traced
-// program, as opposed to its libraries. A lock is a file that stores counts as a baseline.
+// program, as opposed to its libraries. A lock is a file that stores counts as a baseline, and a budget is a file of
+// limits.
 //
 // There is one file for each kind of figure:
 //
@@ -22,6 +23,6 @@
 // with a case on either side of each threshold. docs/gating.md and docs/check.md state the
 // tolerances, so change those documents together with the code.
 //
-// Before adding an exception, consider repeats.go: it measures the noise that an exception would
-// have to guess.
+// Before adding a special case for some kind of noise, consider the rules in repeats.go. They measure noise by
+// repeating runs, whereas a special case has to guess its size.
 package rule

@@ -2,41 +2,42 @@ package rule
 
 import "slices"
 
-// The misses of a pool have no steady count, because their number depends on scheduling and garbage
-// collection. A pool that stops recycling is told from that noise by the size of the rise, and by
-// repeated runs. Call stacks do not identify a miss, because many pools are no sync.Pool or have no function New.
+// A pool allocates when it has no free object, which is called a miss. The number of misses depends on scheduling and
+// garbage collection, so they are not in a trace's steady count. A change that stops a pool from recycling objects is
+// distinguished from that noise by the size of the rise, and by repeated runs. A miss cannot be recognized by its call
+// stack, because many pools are not a sync.Pool or have no function New.
 
-// recyclesLess reports whether after allocates as if a pool had stopped recycling: a tenth more bytes in all than
-// before, and at some call site one more allocation for every fifth message. The second condition leaves out a
+// recyclesLess reports whether after allocates as if a pool had stopped recycling. The total bytes must have risen by
+// over 10 %, and some call site must make over one more allocation per five messages. The second condition ignores a
 // few large misses, which any run may have.
 func recyclesLess(before, after Work) bool {
 	const (
 		minByteRise = 0.1 // share of the bytes before the change
 		minMisses   = 0.2 // per message
 	)
-	high := (1+minByteRise)*before.Bytes + copiedShare*before.Copies.Bytes + minEventBytes
+	maxBytes := (1+minByteRise)*before.Bytes + tolerancePerCopy*before.Copies.Bytes + minEventBytes
 	if !SameSize(before, after) {
-		_, high = ByteRange(before, after)
+		_, maxBytes = ByteRange(before, after)
 	}
-	if after.Bytes <= high {
+	if after.Bytes <= maxBytes {
 		return false
 	}
-	counts := make(map[string]float64)
+	oldCounts := make(map[string]float64)
 	for _, site := range before.Sites {
-		counts[site.Name] += site.Count
+		oldCounts[site.Name] += site.Count
 	}
-	return slices.ContainsFunc(after.Sites, func(site Site) bool { return site.Count-counts[site.Name] > minMisses })
+	return slices.ContainsFunc(after.Sites, func(site Site) bool { return site.Count-oldCounts[site.Name] > minMisses })
 }
 
 // stoppedRecycling reports whether recyclesLess holds for every pair of a run before and a run after, and
 // the gap between the sides' allocated bytes is more than half as wide as the range of either side.
 func stoppedRecycling(before, after []Work) bool {
-	for _, was := range before {
-		if slices.ContainsFunc(after, func(is Work) bool { return !recyclesLess(was, is) }) {
+	for _, runBefore := range before {
+		if slices.ContainsFunc(after, func(runAfter Work) bool { return !recyclesLess(runBefore, runAfter) }) {
 			return false
 		}
 	}
-	bytes := Spread{Before: amountsOf(before), After: amountsOf(after)}
-	r := bytes.rangesOf(ByBytes)
+	spread := Spread{Before: amountsOf(before), After: amountsOf(after)}
+	r := spread.rangesOf(ByBytes)
 	return r.gap() > r.width()/2
 }

@@ -2,36 +2,37 @@ package rule
 
 import "math"
 
-// FewMessages is the number of messages in a traced run below which start-up work cannot be told from work on
-// every tenth message.
+// FewMessages is the minimum number of messages for a reliable trace. In a shorter run, start-up work cannot be
+// distinguished from work that is done for every tenth message.
 const FewMessages = 20
 
 // Recurs reports whether count, a call stack's events per message, is too high to be a leftover of set-up.
 func Recurs(count float64) bool { return count > countTolerance }
 
-// DoesNotGrow reports whether the work of a call stack is set-up or clean-up inside a benchmark's
-// timer. total is its work in a run of n iterations, and probe its work in the run with b.N = 1, which
-// go test always begins with.
+// DoesNotGrow reports whether the work of a call stack is independent of b.N, and so is set-up or clean-up inside the
+// benchmark's timer. total is the stack's work in a run of n iterations. probe is its work in the run with b.N = 1,
+// which go test always begins with.
 //
-// Set-up may vary a little. A stream that is never closed is one event in any run, but its bytes grow.
+// A little growth is tolerated, because set-up may vary. The bytes are checked as well as the count, because a stream
+// that stays open is a single event however many messages pass through it.
 func DoesNotGrow(probe, total Amount, n float64) bool {
-	const minByteGrowth = 4
-	sameCount := total.Count <= probe.Count+math.Floor(n/FewMessages)
-	sameBytes := total.Bytes <= max(minByteGrowth, n/FewMessages)*probe.Bytes
-	return sameCount && sameBytes
+	const minToleratedByteGrowth = 4
+	countIsFlat := total.Count <= probe.Count+math.Floor(n/FewMessages)
+	bytesAreFlat := total.Bytes <= max(minToleratedByteGrowth, n/FewMessages)*probe.Bytes
+	return countIsFlat && bytesAreFlat
 }
 
-// Grows reports whether the work of a call stack clearly grows with b.N, so that it is never start-up,
-// however early it ends: a worker may handle all messages while the loop waits for the first. The
-// arguments are as for [DoesNotGrow].
+// Grows reports whether the work of a call stack clearly grows with b.N. Such work is not start-up work even if it ends
+// early in the run: a worker may handle all messages while the benchmark loop is still waiting for the first result.
+// The arguments are as for [DoesNotGrow].
 func Grows(probe, total Amount, n float64) bool {
 	const minShare = 0.25 // share of the work that growth in proportion to n would give
 	return probe.Count > 0 && (total.Count > minShare*n*probe.Count || total.Bytes > minShare*n*probe.Bytes)
 }
 
-// WarmUpEvents returns how many events of a call stack are a warm-up through the same stack. That is the
-// intercept of the line through the stack's counts in both runs. An intercept that is small compared with n
-// is noise, and gives 0. The arguments are as for [DoesNotGrow].
+// WarmUpEvents returns how many events of a call stack belong to a warm-up that runs the same code as the iterations.
+// It solves count = constant + perIteration*b.N for the two runs, and returns constant. If constant is small compared
+// with n, it is noise and the result is 0. The arguments are as for [DoesNotGrow].
 func WarmUpEvents(probe, total Amount, n float64) float64 {
 	perIteration := (total.Count - probe.Count) / (n - 1)
 	constant := math.Round(probe.Count - perIteration)
@@ -41,13 +42,14 @@ func WarmUpEvents(probe, total Amount, n float64) float64 {
 	return 0
 }
 
-// EndOfStartUp returns the number of messages after which a call stack must still run to count as work
-// on messages. What ends sooner is lazy initialization, connections, and caches that fill.
+// EndOfStartUp returns how many of a run's messages make up its start-up phase. A call stack that stops running within
+// that phase is taken for lazy initialization, connecting or filling a cache, and not for work on messages.
 func EndOfStartUp(messages int) int { return max(1, messages/4) }
 
-// EndOfWorkerSetUp returns the iteration, of a benchmark loop with turns iterations, by which the set-up that each
-// worker repeats has ended, such as a handshake. It applies to call stacks that also ran with b.N = 1 and do not grow.
-func EndOfWorkerSetUp(turns uint64) uint64 { return turns * 3 / 4 }
+// EndOfWorkerSetUp returns the iteration of a benchmark loop by which all workers are assumed to have done their
+// set-up, such as a handshake. A call stack that stops earlier counts as set-up if it also ran with b.N = 1 and does
+// not grow.
+func EndOfWorkerSetUp(iterations uint64) uint64 { return iterations * 3 / 4 }
 
 // The remaining rules are for a program that does not declare what a message is. Its number of messages is estimated.
 
@@ -57,21 +59,21 @@ const minRecurringEvents = 10
 // MayRunPerMessage reports whether a call stack ran often enough to estimate the number of messages.
 func MayRunPerMessage(count float64) bool { return count >= minRecurringEvents }
 
-// RunEquallyOften reports whether two call stacks ran for the same messages. A trace ends in the middle
-// of a few, so the larger count may exceed the smaller by 2 % and two events.
+// RunEquallyOften reports whether the counts of two call stacks are close enough for both to have run for the same
+// messages. A trace ends while a few messages are in flight, so larger may exceed smaller by 2 % plus two events.
 func RunEquallyOften(smaller, larger float64) bool { return larger <= 1.02*smaller+2 }
 
-// CarriesMessages reports whether a group of call stacks that ran equally often works on the messages, and not on
-// their headers. bytes is what the group handled, and most is what the group with the most bytes handled.
-func CarriesMessages(bytes, most float64) bool { return bytes >= 0.3*most }
+// CarriesMessages reports whether a group of call stacks that ran equally often works on whole messages, and not only
+// on their headers. bytes is what the group handled, and maxBytes is the highest such value of any group.
+func CarriesMessages(bytes, maxBytes float64) bool { return bytes >= 0.3*maxBytes }
 
 // IsOccasional reports whether a call stack ran so rarely, compared with the estimated messages, that it is start-up.
 func IsOccasional(count, messages float64) bool {
 	return count < min(minRecurringEvents, messages/minRecurringEvents)
 }
 
-// WholeEvents rounds a count per message from a trace of format 1 to remove its noise. Such a trace begins
-// and ends in the middle of a few messages, and sees a few others twice.
+// WholeEvents rounds a count per message from a trace of format 1 to remove its noise. Such a trace begins and ends
+// while a few messages are in flight, and counts a few other messages twice.
 func WholeEvents(count, messages float64) float64 {
 	const inFlight = 3 // messages
 	whole := math.Round(count)

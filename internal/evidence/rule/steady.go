@@ -7,12 +7,13 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// SteadyCount returns the steady count of a call stack over a whole run. size is [MessageSize.Largest].
+// SteadyCount returns the steady count of a call stack over a whole run: its count without the effects of chunking and
+// batching. total is the stack's work in the run, and size is [MessageSize.Largest].
 //
-// A call stack may handle a message in several chunks, or several messages in one batch, and how many
-// depends on sizes and scheduling. The stack's bytes do not. So the steady count per message is the median of
-// the count, the bytes in message sizes, and 1: ten chunks of one message count once, a batch of ten
-// counts ten times, and a loop that handles the whole message twice counts twice.
+// A call stack may handle one message in several chunks, or several messages in one batch. The number of events then
+// depends on sizes and scheduling, but their total bytes do not. So the result is the median of three numbers: the
+// events, their bytes divided by size, and the messages. Ten chunks of one message count as 1, a batch of ten messages
+// as 10, and a loop that handles a whole message twice as 2.
 func SteadyCount(kind event.Kind, total Amount, messages, size float64) float64 {
 	if !kind.CanBeChunked() || IsUnsized(kind, total.Count, total.Bytes) {
 		return total.Count
@@ -26,14 +27,15 @@ func SteadyCount(kind event.Kind, total Amount, messages, size float64) float64 
 type MessageSize struct {
 	Bytes   float64
 	From    string  // the source of Bytes, as in Work.SizeFrom
-	Largest float64 // the most bytes of one message that a single event handles
+	Largest float64 // the largest size per message among the events; at least Bytes
 }
 
-// InferSize returns the size of a message. bytes has, for each kind of event, the most bytes of one message that a
-// single event handles.
+// InferSize infers the size of a message from a run's events. bytes has the size of the largest events of each kind.
+// For an event that handles a batch, that is the size per message.
 //
-// A change of the code must not alter the size. So the size is not taken from copies unless they are far larger than
-// all other events. If two kinds of events handle about the whole message, the size is the smaller of the two.
+// The inferred size should stay the same when the code changes. So it is taken from copies only if they are far larger
+// than all other events. If the two largest kinds are of similar size, such as an encoding and a hash of its payload,
+// the smaller one gives the size.
 func InferSize(bytes map[event.Kind]float64) MessageSize {
 	const (
 		minCopyFactor     = 4
@@ -47,19 +49,19 @@ func InferSize(bytes map[event.Kind]float64) MessageSize {
 	}
 	slices.Sort(sizes)
 	largest := sizes[len(sizes)-1]
-	second := sizes[len(sizes)-2]
+	secondLargest := sizes[len(sizes)-2]
 	copied := bytes[event.Copy]
 	switch {
 	case copied > minCopyFactor*largest:
 		return MessageSize{Bytes: copied, From: SizeFromCopies, Largest: copied}
-	case second > largest/maxEncodingFactor:
-		return MessageSize{Bytes: second, Largest: largest}
+	case secondLargest > largest/maxEncodingFactor:
+		return MessageSize{Bytes: secondLargest, Largest: largest}
 	}
 	return MessageSize{Bytes: largest, Largest: largest}
 }
 
-// Declared returns s with the size bytes that b.SetBytes has declared. It returns s unchanged if bytes is too small
-// for a message, because SetBytes(1) is a way to print messages per second.
+// Declared returns s with its size set to bytes, the value that a benchmark has passed to b.SetBytes. It returns s
+// unchanged if bytes is too small for a message, because benchmarks call SetBytes(1) to print messages per second.
 func (s MessageSize) Declared(bytes float64) MessageSize {
 	if bytes < minEventBytes {
 		return s
@@ -67,9 +69,9 @@ func (s MessageSize) Declared(bytes float64) MessageSize {
 	return MessageSize{Bytes: bytes, From: SizeDeclared, Largest: max(s.Largest, bytes)}
 }
 
-// AccumulatesMessages reports whether the copies by which a buffer grew over a whole run are those of one
-// buffer that keeps all messages. Such copies count as start-up work: they are few and large, and their bytes
-// per message depend on where the run ends. size is as for [SteadyCount].
+// AccumulatesMessages reports whether total, the copies that a growing buffer made over a whole run, looks like a
+// single buffer to which all messages are appended. Such copies are few and large. They count as start-up work, because
+// their bytes per message depend on when the run ends. size is as for [SteadyCount].
 func AccumulatesMessages(total Amount, messages, size float64) bool {
 	const minGrowthFactor = 1.25 // the smallest factor by which append grows a slice
 	maxSteps := 1 + math.Log(total.Bytes/max(size, minEventBytes))/math.Log(minGrowthFactor)
@@ -78,17 +80,18 @@ func AccumulatesMessages(total Amount, messages, size float64) bool {
 	return areFew && areLarge
 }
 
-// IsWholeRate reports whether a line allocates a positive whole number of times per message, apart from the
-// messages in flight. That distinguishes the allocations that every message makes from those that depend on
-// scheduling and garbage collection. Call stacks cannot distinguish them, because many pools have no function New.
+// IsWholeRate reports whether rate, a source line's allocations per message, is close to a positive whole number. That
+// distinguishes the allocations that every message makes from those that depend on scheduling and garbage collection,
+// such as those of an empty pool. Call stacks cannot distinguish them, because many pools have no function New.
 func IsWholeRate(rate float64) bool {
-	const inFlight = 0.045 // allocations per message; less than ranges.slack
-	return rate > halfEvent && isWhole(rate, inFlight)
+	const inFlightTolerance = 0.045 // allocations per message, for messages in flight; less than ranges.slack
+	return rate > halfEvent && isWhole(rate, inFlightTolerance)
 }
 
-// SteadyRate returns the part of rate, a line's allocations per message, that would be there in any run. A whole rate
-// counts in full. Any other rate depends on scheduling or on the content. It counts as 1, or as 0 if it is well
-// below 1 or the memory may be reused. A linear ramp leads from 0 to 1, so that there is no step for noise to cross.
+// SteadyRate returns the part of rate, a source line's allocations per message, that every run would have. A whole rate
+// (see [IsWholeRate]) counts in full. Any other rate depends on scheduling or on the content of the messages. It counts
+// as 0 if reused says that the memory may be reused, as in a pool. Otherwise the result goes from 0 at rampStart to at
+// most 1 from rampEnd on. It rises linearly, because noise could carry a rate across a sharp threshold.
 func SteadyRate(rate float64, reused bool) float64 {
 	const (
 		rampStart = 0.75
@@ -104,14 +107,15 @@ func SteadyRate(rate float64, reused bool) float64 {
 	return min(rate, 1, max(0, ramp))
 }
 
-// SteadyGrowth returns the steady count, over a whole run, of a call stack that grows a slice, a buffer
-// or a map. total.Steady is the stack's share of [SteadyRate].
+// SteadyGrowth returns the steady count, over a whole run, of a call stack that allocates to grow a slice, a buffer or
+// a map. total.Steady is the stack's share of [SteadyRate]. pooled says that the stack allocates for a pool.
 //
-// The steps in which a container grows depend on sizes, so they count as one per message or as two. A
-// container that outlives the messages does not grow several times for each message, unless it is from a pool.
+// How often a container grows depends on sizes, so the result is capped. If the stack allocates several times per
+// message, each message must have its own container, and up to two allocations per message count. A long-lived
+// container grows that often only if it is from a pool. In all other cases, at most one allocation per message counts.
 func SteadyGrowth(total Amount, messages float64, pooled bool) float64 {
-	const severalSteps = 1.5
-	if !pooled && total.Count >= severalSteps*messages {
+	const minStepsPerMessage = 1.5
+	if !pooled && total.Count >= minStepsPerMessage*messages {
 		return min(total.Count, 2*messages)
 	}
 	return min(total.Steady, messages)

@@ -1,7 +1,8 @@
 package rule
 
-// A Suite is how often one event occurs in the repeated runs of a package's tests. Unlike a benchmark, a suite has
-// no messages to divide by and may have hundreds of call stacks that vary, so only its totals are compared.
+// A Suite holds the counts of one event in repeated runs of a package's tests, before and after a change. Unlike a
+// benchmark, tests have no messages to divide by and may have hundreds of call stacks that vary, so only totals are
+// compared.
 type Suite struct {
 	All     Spread
 	Changed Spread // the part of All whose call stacks pass through a changed function
@@ -11,12 +12,13 @@ type Suite struct {
 // MayDiffer reports whether the runs so far show a difference that further runs can confirm.
 func (s Suite) MayDiffer() bool {
 	all := s.All.rangesOf(ByCount)
-	isSame := all.gap() == 0 && all.width() == 0 // any work that the changed functions gained has only moved
+	// If the total is the same in all runs, any work that the changed functions gained has only moved there.
+	isSame := all.gap() == 0 && all.width() == 0
 	return !isSame && (s.All.differsInEveryRun() || s.Changed.differsInEveryRun())
 }
 
-// Differs reports whether the runs establish a difference. If onlyChanged is true, the difference is in s.Changed
-// and not in s.All, because s.Other merely varies and would hide it.
+// Differs reports whether the runs establish a difference. onlyChanged says that the difference was found in s.Changed
+// alone. That happens if s.Other varies without a clear change, because its noise could hide the difference in s.All.
 func (s Suite) Differs() (differs, onlyChanged bool) {
 	other := s.Other.rangesOf(ByCount)
 	switch {
@@ -28,9 +30,9 @@ func (s Suite) Differs() (differs, onlyChanged bool) {
 	return s.All.differsInEveryRun(), false
 }
 
-// differsInEveryRun reports whether the gap between the sides' counts is wider than the range of either side, or only
-// one side has any events. Once the result is false no further run makes it true, so with mere noise the caller can
-// usually stop after one repeat.
+// differsInEveryRun reports whether the gap between the counts before and after the change is wider than the range of
+// either side, or one side has events in every run and the other has none. Further runs cannot turn a false result into
+// true, so if the difference is only noise, the caller can usually stop after one repeat.
 func (s Spread) differsInEveryRun() bool {
 	r := s.rangesOf(ByCount)
 	return r.gap() > r.width() || r.gap() > 0 && min(r.before.high, r.after.high) == 0
