@@ -12,7 +12,7 @@ import (
 )
 
 // A series is one benchmark that is compared. A pair is one run of it before a change and one after, and a round has
-// one pair of each series. The pilot is a few first rounds that only measure the noise.
+// one pair of each series that still needs one. The pilot is a few first rounds that only measure the noise.
 
 const (
 	// Limit is the time limit for one call of [Choose] together with the rounds that it plans.
@@ -26,8 +26,8 @@ const (
 	pilotRounds    = 10
 	maxPilotTime   = Limit / 3
 
-	// deviationMargin multiplies the standard deviation that the pilot has measured. The true deviation exceeds the
-	// product in one pilot of 10 rounds out of five (Browne 1995: plan with the 80 % upper confidence limit).
+	// deviationMargin multiplies the standard deviation that the pilot has measured. With a pilot of 10 rounds, the true
+	// deviation exceeds the product in one case out of five (Browne 1995: plan with the 80 % upper confidence limit).
 	deviationMargin = 1.3
 
 	// unlimitedRounds is more rounds than fit into Limit, so that only the deadline ends the series.

@@ -16,7 +16,7 @@ import (
 
 // An A/A comparison compares runs of the same code, so a slowdown that it reports is a false alarm. The confidence
 // interval of the false-alarm rate is tested against two bounds. Showing that the rate is below the 1 % that diff aims
-// at would take thousands of comparisons. So the self-test only requires that it is not shown to be above 1 %.
+// at would take thousands of comparisons, so the self-test can only refute that bound, and not confirm it.
 const (
 	nominalAlarmRate = 0.01 // the self-test fails if the whole interval is above this rate
 	maxAlarmRate     = 0.05 // the self-test passes only if the whole interval is below this rate
