@@ -15,7 +15,7 @@ import (
 
 // Uncommitted describes the changes in the working tree, which a comparison of two commits does not measure.
 type Uncommitted struct {
-	Exists bool // the working tree differs from HEAD
+	Exists bool // the working tree differs from HEAD, ignoring untracked files that are neither code nor test data
 
 	// Inputs are the uncommitted files that msgpath is built from. Inputs is set only if HEAD is compared with HEAD.
 	// That comparison would seem to show that the edits cost nothing, although neither build contains them.

@@ -29,7 +29,7 @@
 // The proof does not show that the counting build counts correctly (tests do that), and says nothing about
 // packages that the node does not link. It works only on Linux, because it reads the binary as ELF. A
 // workspace (go.work) is ignored if any module must be copied.
-// With Options.CodeOnly, only machine code is compared, without the control, and Options.Packages may name packages
+// With Options.CodeOnly, only the size and code checks run, without the control, and Options.Packages may name packages
 // other than the node. That mode helps while editing the source, and is not a proof.
 //
 // [Prove] stops when its context ends, and leaves nothing running when it returns. It builds in
@@ -50,6 +50,7 @@
 //
 // Code is compared before linking, because in a linked binary one difference would shift every later address.
 //
-// Package counters has functions rather than methods so that the linker can remove them. If a program calls methods
-// by reflection, as go-libp2p does, the linker keeps every exported method of each type that is stored in an interface.
+// counters.Decode and the like are functions, not methods of Set, so that the linker can remove them. If a program
+// calls methods by reflection, as go-libp2p does, the linker keeps every exported method of each type that is stored
+// in an interface.
 package provezero

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// paddedStructs returns a message for each struct that is larger because it ends with a zero-size field such as a
-// counters.Set: Go adds padding after a last field of size 0. The comparison of machine code cannot find this cost,
-// because strip leaves fields of type Set in place, so both compared builds have the padding.
+// paddedStructs returns a message for each struct that is larger because it ends with an empty type of package
+// counters, such as Set: Go adds padding after a last field of size 0. The comparison of machine code cannot find this
+// cost, because strip leaves fields of type Set in place, so both compared builds have the padding.
 func paddedStructs(pkgs []*packages.Package, countersPath string) (padded []string) {
 	seen := make(map[*types.Struct]bool)
 	for _, pkg := range pkgs {
