@@ -7,66 +7,66 @@ import (
 )
 
 const (
-	maxGroup = 1024 // most messages that one transaction accepts
-	minGroup = 16   // fewer are not worth a second transaction at the same time
-	maxWaits = 500  // times that a transaction lets other goroutines run first
+	maxGroupSize = 1024 // messages in one transaction
+	minGroupSize = 16   // fewer waiting messages are not worth a second concurrent transaction
+	maxYields    = 500  // runtime.Gosched calls for which take waits for a full share
 )
 
-// group is the messages that wait for a transaction which accepts them. The more of them share one, the less
-// each costs.
+// group implements group commit for Accept: it holds the messages that wait for a transaction. The more messages
+// share a transaction, the less each costs. A writer is a goroutine that stores them, one transaction after another.
 type group struct {
-	writers int // most transactions at the same time
+	maxWriters int
 
-	mu      sync.Mutex
-	waiting []*acceptance
-	serving int // goroutines that accept what waits, each in one transaction after the other
-	taken   int // messages in these transactions
-	callers int // messages that waited or were taken when the last transaction took its own
+	mu            sync.Mutex
+	waiting       []*acceptRequest
+	activeWriters int
+	taken         int // messages in the writers' current transactions
+	lastTotal     int // len(waiting) + taken at the last call of take
 }
 
-// join adds messages, and reports whether a goroutine must be started that accepts them.
-func (g *group) join(as []*acceptance) (start bool) {
+// join adds requests, and reports whether the caller must start another writer.
+func (g *group) join(requests []*acceptRequest) (start bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.waiting = append(g.waiting, as...)
-	if start = len(g.waiting) > 0 && g.serving == 0 || len(g.waiting) >= minGroup && g.serving < g.writers; start {
-		g.serving++
+	g.waiting = append(g.waiting, requests...)
+	if start = len(g.waiting) > 0 && g.activeWriters == 0 || len(g.waiting) >= minGroupSize && g.activeWriters < g.maxWriters; start {
+		g.activeWriters++
 	}
 	return start
 }
 
-// leave reports whether the others do without the goroutine that calls it, which then ends.
+// leave reports whether the calling writer is no longer needed, in which case it must exit.
 func (g *group) leave() (end bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if end = len(g.waiting) == 0 || len(g.waiting) < minGroup && g.serving > 1; end {
-		g.serving--
+	if end = len(g.waiting) == 0 || len(g.waiting) < minGroupSize && g.activeWriters > 1; end {
+		g.activeWriters--
 	}
 	return end
 }
 
-// take returns a transaction's share of the waiting messages. Callers that are about to join may run first.
+// take returns a transaction's share of the waiting messages. It first yields to callers that are about to join.
 // A caller often sends its next message as soon as the last one is accepted, so take waits until the share
 // is as large as it was in the last transaction, for some 40 µs at most.
-func (g *group) take() []*acceptance {
+func (g *group) take() []*acceptRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for joined, waits := 0, 0; joined < min(len(g.waiting), maxGroup) || len(g.waiting) < g.share() && waits < maxWaits; waits++ {
+	for joined, yields := 0, 0; joined < min(len(g.waiting), maxGroupSize) || len(g.waiting) < g.share() && yields < maxYields; yields++ {
 		joined = len(g.waiting)
 		g.mu.Unlock()
 		runtime.Gosched()
 		g.mu.Lock()
 	}
-	g.callers = len(g.waiting) + g.taken
-	n := min(len(g.waiting), g.share(), maxGroup)
+	g.lastTotal = len(g.waiting) + g.taken
+	n := min(len(g.waiting), g.share(), maxGroupSize)
 	taken := slices.Clone(g.waiting[:n])
 	g.waiting = slices.Delete(g.waiting, 0, n)
 	g.taken += n
 	return taken
 }
 
-// share returns how many of the callers' messages a transaction takes.
-func (g *group) share() int { return (g.callers + g.serving - 1) / g.serving }
+// share returns how many messages a transaction takes: lastTotal, divided among the active writers.
+func (g *group) share() int { return (g.lastTotal + g.activeWriters - 1) / g.activeWriters }
 
 // finish notes the end of a transaction that took n messages.
 func (g *group) finish(n int) {
@@ -76,8 +76,8 @@ func (g *group) finish(n int) {
 }
 
 // drop takes a out of the group, unless a transaction has it already.
-func (g *group) drop(a *acceptance) {
+func (g *group) drop(a *acceptRequest) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.waiting = slices.DeleteFunc(g.waiting, func(w *acceptance) bool { return w == a })
+	g.waiting = slices.DeleteFunc(g.waiting, func(w *acceptRequest) bool { return w == a })
 }

@@ -13,7 +13,7 @@ func TestGroup(t *testing.T) {
 	const callers, rounds = 64, 50
 	for writers, share := range map[int]int{1: callers, 2: callers / 2} {
 		synctest.Test(t, func(t *testing.T) {
-			g := group{writers: writers}
+			g := group{maxWriters: writers}
 			var accepted, running, most atomic.Int64
 			var transactions atomic.Int64
 			serve := func() {
@@ -33,8 +33,8 @@ func TestGroup(t *testing.T) {
 			for range callers {
 				go func() {
 					for range rounds {
-						a := &acceptance{done: make(chan struct{})}
-						if g.join([]*acceptance{a}) {
+						a := &acceptRequest{done: make(chan struct{})}
+						if g.join([]*acceptRequest{a}) {
 							go serve()
 						}
 						<-a.done
@@ -43,7 +43,7 @@ func TestGroup(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if accepted.Load() != callers*rounds || g.serving != 0 || g.taken != 0 || len(g.waiting) != 0 {
+			if accepted.Load() != callers*rounds || g.activeWriters != 0 || g.taken != 0 || len(g.waiting) != 0 {
 				t.Errorf("%d writers: %d messages were accepted, and the group is %+v", writers, accepted.Load(), &g)
 			}
 			if mean := callers * rounds / int(transactions.Load()); most.Load() != int64(writers) || mean > share || mean < share*3/4 {

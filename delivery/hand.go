@@ -5,55 +5,57 @@ import (
 	"time"
 )
 
-// job is a message that is prepared, and has something to write.
+// job is a message that is prepared, and has an effect to run in a transaction.
 type job[Tx any] struct {
-	*Claimed // in its batch; jobs are copied often
-	effect   effect[Tx]
-	costly   bool // a Preparer of the application has worked for it, and would do so again if it were given back
+	*Claimed      // a pointer into its batch, because jobs are copied often
+	effect        effect[Tx]
+	preparedByApp bool // the application's Preparer has run for the message, and would run again after a release
 }
 
-// hand is what a worker has of a claim, besides the messages that are in the application. It belongs to the
-// worker, except between watch and its stop.
-type hand[Tx any] struct {
+// batchState is a worker's progress through a batch. It leaves out the messages whose preparer or handler is running.
+// It belongs to the worker, except between a call of whenSlow and its stop, when offload may use it.
+type batchState[Tx any] struct {
 	batch[Tx]
-	waiting  []Claimed // not begun
-	ready    []job[Tx] // wait for a transaction
-	outcomes []Outcome // wait to be written
-	apart    bool      // each job has a transaction of its own
-	progress bool      // an outcome that advances is written
+	unstarted  []Claimed
+	ready      []job[Tx] // prepared, and waiting for a transaction
+	outcomes   []Outcome // not written yet
+	unbatched  bool      // each job has a transaction of its own
+	progressed bool      // an outcome for which isProgress holds has been written
 }
 
-// giveBack releases jobs.
-func (h *hand[Tx]) giveBack(jobs []job[Tx]) {
+// releaseJobs adds outcomes that return jobs to the queue.
+func (s *batchState[Tx]) releaseJobs(jobs []job[Tx]) {
 	for _, j := range jobs {
-		h.outcomes = append(h.outcomes, release(*j.Claimed))
+		s.outcomes = append(s.outcomes, releaseOutcome(*j.Claimed))
 	}
 }
 
-// sift releases the jobs that anybody can begin again at no cost, and returns the others.
-func (h *hand[Tx]) sift(jobs []job[Tx]) (costly []job[Tx]) {
+// keepPreparedByApp returns the jobs with preparedByApp. It releases the others, which any worker can start
+// again at no cost.
+func (s *batchState[Tx]) keepPreparedByApp(jobs []job[Tx]) (kept []job[Tx]) {
 	for i, j := range jobs {
-		if j.costly {
-			costly = append(costly, j)
+		if j.preparedByApp {
+			kept = append(kept, j)
 		} else {
-			h.giveBack(jobs[i : i+1])
+			s.releaseJobs(jobs[i : i+1])
 		}
 	}
-	return costly
+	return kept
 }
 
-// releaseWaiting releases the messages that are not begun.
-func (h *hand[Tx]) releaseWaiting() {
-	for _, c := range h.waiting {
-		h.outcomes = append(h.outcomes, release(c))
+// releaseUnstarted adds outcomes that return the unstarted messages to the queue.
+func (s *batchState[Tx]) releaseUnstarted() {
+	for _, c := range s.unstarted {
+		s.outcomes = append(s.outcomes, releaseOutcome(c))
 	}
-	h.waiting = nil
+	s.unstarted = nil
 }
 
-// watch calls slow in a goroutine if stop is not called within overtime. stop closes returned, and waits for slow.
-func watch(slow func(returned <-chan struct{})) (stop func()) {
+// whenSlow calls slow in a goroutine if stop is not called within slowThreshold. If slow has been called, stop
+// closes the channel returned, and waits for slow.
+func whenSlow(slow func(returned <-chan struct{})) (stop func()) {
 	returned, ended := make(chan struct{}), make(chan struct{})
-	timer := time.AfterFunc(overtime, func() {
+	timer := time.AfterFunc(slowThreshold, func() {
 		defer close(ended)
 		slow(returned)
 	})
@@ -65,31 +67,31 @@ func watch(slow func(returned <-chan struct{})) (stop func()) {
 	}
 }
 
-// relieve empties the hand of a worker that is in a slow call, so that the call delays no other message. Outcomes
-// are written, and what has cost nothing yet goes back to the queue, where every process finds it. Costly jobs
-// go to the first idle worker of this process, unless the call returns first.
-func (w *workers[Tx]) relieve(h *hand[Tx], returned <-chan struct{}) {
-	h.releaseWaiting()
-	if h.ready = h.sift(h.ready); len(h.outcomes) > 0 {
-		w.learn(overtime) // or the next claim would be as large
-		// After an error the worker writes them with its own.
-		if _, err := w.exchange(h.token, h.outcomes, nil); err == nil {
-			h.progress, h.outcomes = h.progress || slices.ContainsFunc(h.outcomes, advances), nil
+// offload takes the other messages away from a worker that is in a slow call, so that the call does not delay them.
+// It writes their outcomes, and releases those that no Preparer has run for, so that any process can claim them. Jobs
+// with preparedByApp go to the first idle worker of this process, unless the slow call returns first.
+func (w *workers[Tx]) offload(s *batchState[Tx], returned <-chan struct{}) {
+	s.releaseUnstarted()
+	if s.ready = s.keepPreparedByApp(s.ready); len(s.outcomes) > 0 {
+		w.recordMessageTime(slowThreshold) // otherwise the next claim would be just as large
+		// After an error the outcomes stay in s, and the worker writes them later.
+		if _, err := w.settleAndClaim(s.token, s.outcomes, nil); err == nil {
+			s.progressed, s.outcomes = s.progressed || slices.ContainsFunc(s.outcomes, isProgress), nil
 			w.wakeUp()
 		}
 	}
-	if len(h.ready) == 0 {
+	if len(s.ready) == 0 {
 		return
 	}
 	select {
-	case w.handover <- batch[Tx]{token: h.token, jobs: h.ready, began: h.began, took: h.took}:
-		h.ready = nil
+	case w.handover <- batch[Tx]{token: s.token, jobs: s.ready, claimedAt: s.claimedAt, appTime: s.appTime}:
+		s.ready = nil
 	case <-returned:
 	}
 }
 
-// split returns the job with an id, if there is one, and the others.
-func split[Tx any](jobs []job[Tx], id int64) (found, others []job[Tx]) {
+// splitByID returns the job with an id, if there is one, and the others.
+func splitByID[Tx any](jobs []job[Tx], id int64) (found, others []job[Tx]) {
 	for _, j := range jobs {
 		if j.ID == id {
 			found = append(found, j)

@@ -35,17 +35,17 @@ func (w *workers[Tx]) noteRepeats(n int, cause *repeatCause, id int64, err error
 	d := w.delivery
 	d.stats.repeated.Add(uint64(n))
 	level := slog.LevelDebug
-	if due := cause.warning.DueAfter(n); due > 0 { // one line for all repeats since the last
+	if due := cause.warning.DueAfter(n); due > 0 { // one warning covers all repeats since the previous one
 		level, n = slog.LevelWarn, due
 	}
 	d.log().Log(context.Background(), level, "handlers run again without a failed attempt", "consumer", d.options.Consumer,
 		"cause", cause.text, "calls", n, "id", id, "error", err)
 }
 
-// prepared returns how many of jobs a Preparer of the application has worked for.
-func prepared[Tx any](jobs []job[Tx]) (n int) {
+// countPreparedByApp returns for how many of jobs the application's Preparer has run.
+func countPreparedByApp[Tx any](jobs []job[Tx]) (n int) {
 	for _, j := range jobs {
-		if j.costly {
+		if j.preparedByApp {
 			n++
 		}
 	}

@@ -45,7 +45,7 @@ var (
 	hung        = desc("hung_calls", "Calls of handlers that have outlasted their timeout and not returned.")
 	work        = desc("work_total", "Messages that this process completed, published and saw confirmed, and attempts that failed.", "outcome")
 
-	// A node adds answers of its own to this one, with the same help.
+	// A node adds its own values of the label "answer" to this metric, with the same help text.
 	accepted = desc("accepted_total", "Messages that the inbox was given, by its answer. On a node, lost ones were not accepted and are not "+
 		"in the archive, unchecked ones were deleted by the retention before the inbox had looked for their receipts, and skipped ones "+
 		"came from a peer's archive and are older than the consumer.", "answer")
@@ -93,10 +93,10 @@ func (c Collector) collectQueues(out chan<- prometheus.Metric) (err error) {
 		out <- gauge(retried, s.Retries, queue)
 		out <- gauge(dead, s.Dead, queue)
 		out <- gauge(oldest, int(s.Oldest.Seconds()), queue)
-		h, failed := c.Delivery.Diagnose(ctx, s)
-		if failed != nil {
-			if !errors.Is(failed, errors.ErrUnsupported) {
-				err = failed
+		h, diagnoseErr := c.Delivery.Diagnose(ctx, s)
+		if diagnoseErr != nil {
+			if !errors.Is(diagnoseErr, errors.ErrUnsupported) {
+				err = diagnoseErr
 			}
 			continue
 		}

@@ -7,6 +7,6 @@
 // For several consumers in one program, register each with a label of its own: see
 // prometheus.WrapRegistererWith.
 //
-// Each scrape queries the database. If that does not answer within a second, the scrape has only the counts of
-// this process, msgpath_delivery_database_up is 0, and a warning is logged.
+// Each scrape queries the database. If the database does not answer within a second, the scrape has only the counts
+// of this process, msgpath_delivery_database_up is 0, and a warning is logged.
 package metrics

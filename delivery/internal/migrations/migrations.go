@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// VersionTable is the table in which goose keeps the version of the others.
+// VersionTable is the table in which goose keeps the schema version.
 const VersionTable = "delivery_version"
 
-// VersionSQL returns the version of the tables.
+// VersionSQL is the query for the schema version.
 const VersionSQL = "SELECT coalesce(max(version_id), 0) FROM " + VersionTable
 
-// ErrLater is wrapped by the error for tables of a later program.
+// ErrLater is wrapped by the error for tables that a later release has migrated.
 var ErrLater = errors.New("use a later program")
 
-// Later returns the error for tables of a version after the latest.
+// Later returns the error for tables whose version is above latest, the highest that this program knows.
 func Later(version, latest int64) error {
 	return fmt.Errorf("the tables have version %d, this program knows %d: %w", version, latest, ErrLater)
 }
@@ -25,9 +25,9 @@ func Later(version, latest int64) error {
 const None int64 = -1
 
 // SQL returns the statements of all migrations in files, after which goose finds nothing to do. columns are
-// those of VersionTable in the database's dialect.
+// the column definitions of VersionTable in the database's dialect.
 func SQL(files fs.FS, columns string) string {
-	text, _ := Between(files, columns, None, Latest(files)) // its error is of a later version
+	text, _ := Between(files, columns, None, Latest(files)) // fails only for a version above the latest, and None is not
 	return text
 }
 
@@ -35,20 +35,20 @@ func SQL(files fs.FS, columns string) string {
 func Latest(files fs.FS) int64 { return int64(len(list(files))) }
 
 func list(files fs.FS) []string {
-	names, _ := fs.Glob(files, "migrations/*.sql") // its error is of the pattern
+	names, _ := fs.Glob(files, "migrations/*.sql") // fails only for a malformed pattern
 	return names
 }
 
-// Between is SQL for a database that has version already, up to the version target. The error wraps ErrLater if
-// version is more than files have.
+// Between is like SQL, but returns only the statements that bring a database from version to target. The error wraps
+// ErrLater if version is above Latest(files).
 func Between(files fs.FS, columns string, version, target int64) (string, error) {
 	var text strings.Builder
-	applied := func(version int) {
+	recordApplied := func(version int) {
 		fmt.Fprintf(&text, "INSERT INTO %s (version_id, is_applied) VALUES (%d, TRUE);\n", VersionTable, version)
 	}
 	if version == None {
 		fmt.Fprintf(&text, "CREATE TABLE %s (\n%s\n);\n", VersionTable, columns)
-		applied(0)
+		recordApplied(0)
 	}
 	names := list(files)
 	if latest := int64(len(names)); version > latest {
@@ -58,13 +58,13 @@ func Between(files fs.FS, columns string, version, target int64) (string, error)
 		if int64(i) < version || int64(i) >= target {
 			continue
 		}
-		file, _ := fs.ReadFile(files, name) // is embedded
+		file, _ := fs.ReadFile(files, name) // the files are embedded, so reading does not fail
 		for line := range strings.Lines(string(file)) {
 			if !strings.HasPrefix(line, "-- +goose") {
 				text.WriteString(line)
 			}
 		}
-		applied(i + 1)
+		recordApplied(i + 1)
 	}
 	return text.String(), nil
 }

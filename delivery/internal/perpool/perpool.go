@@ -6,10 +6,11 @@ import (
 	"weak"
 )
 
-// Map has a V for each pool that is alive. The zero value is ready, and safe for concurrent use.
+// Map has a V for each pool that has not been garbage collected. The zero value is ready, and safe for concurrent use.
 type Map[P, V any] struct{ values sync.Map }
 
-// Share returns the value of a pool, which is first if it has none yet. A value must not refer to its pool.
+// Share returns the value of pool. If pool has none yet, Share stores and returns first. A value must not refer to
+// its pool.
 func (m *Map[P, V]) Share(pool *P, first *V) *V {
 	if pool == nil {
 		return first

@@ -59,8 +59,8 @@ func TestRule(t *testing.T) {
 	const (
 		handler = time.Minute
 		stuck   = time.Hour
-		soon    = checkInterval + askAfter
-		late    = checkInterval + stallAfter
+		soon    = checkInterval + lockQueryInterval
+		late    = checkInterval + stallTimeout
 	)
 	type answer func(context.Context, handling.Transaction, time.Duration) (bool, error)
 	yes := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return true, nil }
@@ -90,7 +90,7 @@ func TestRule(t *testing.T) {
 		{name: "nobody waits for a lock", size: 3, clients: []clients{{n: 9, query: stuck}}, blocks: no, lasts: handler, warns: true},
 		{name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, lasts: late, warns: true},
 		{name: "database still cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, lasts: handler, warns: true},
-		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: checkInterval + 8*askAfter, warns: true},
+		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: checkInterval + 8*lockQueryInterval, warns: true},
 		{name: "slow handler gets through", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 6, blocks: yes, lasts: handler, warns: true},
 		{name: "lock held briefly", size: 10, clients: []clients{{n: 30, query: time.Second}}, blocks: notIdle, lasts: handler},
 		{name: "lock held briefly after a cycle", size: 10, clients: []clients{{n: 30, query: time.Second}}, follows: true, blocks: notIdle, lasts: soon},
@@ -173,7 +173,7 @@ func TestLockCycleThroughPoolBelow(t *testing.T) {
 		watch := Watch{Pool: SQL{DB: db, MayBeStacked: true}, Blocks: blocks}
 		stop := watch.Start(handling.Mark(ctx, handling.Transaction{RollBack: rollBack, FollowsCycle: func() bool { return false }}))
 		defer stop()
-		_ = lifecycle.Sleep(ctx, 2*askAfter)
+		_ = lifecycle.Sleep(ctx, 2*lockQueryInterval)
 		if cause := context.Cause(ctx); !errors.Is(cause, ErrFull) {
 			t.Errorf("the handler's context has the cause %v", cause)
 		}
