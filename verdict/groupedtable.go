@@ -20,8 +20,9 @@ func (t *groupedTable) add(group string, row []string) {
 	t.groups = append(t.groups, group)
 }
 
-// String renders the table. It tries up to 16 ever narrower layouts, and stops at the first that fits 100 columns.
-// Steps 0 to 7 shorten only the function names. Steps 8 to 15 also drop the directories from the source positions.
+// String renders the table. It tries up to 16 layouts, and stops at the first that fits 100 columns. Steps 0 to 7
+// shorten the function names more and more. Steps 8 to 15 drop the directories from the source positions, and shorten
+// the names again, starting from a width of 48.
 func (t *groupedTable) String() string {
 	var lines []string
 	for step := range 16 {

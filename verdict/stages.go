@@ -20,7 +20,7 @@ import (
 type forks map[string]bool
 
 // forksOf returns the forks in the series whose Series.Path is path. A fork needs two callers that each cause at least
-// minCountPerMessage events per message.
+// minCountPerMessage events per message, or that many in total if the trace does not declare what a message is.
 func forksOf(traces []Record, path string) forks {
 	// A point identifies the innermost frames of a call stack in two ways: by their lines, and as a key of forks.
 	type point struct{ lines, functions string }
@@ -56,9 +56,9 @@ func forksOf(traces []Record, path string) forks {
 	return found
 }
 
-// setCallersToStages sets the Caller of each chain (a call stack) to the stage just beyond the chain's outermost fork.
-// There is one exception. If chains with the same event and line have different Callers and would get the same stage,
-// they keep their Callers, so that the report can still tell them apart.
+// setCallersToStages sets the Caller of each chain (a call stack) that has a fork to the stage just beyond its
+// outermost fork. There is one exception. If chains with the same event and line have different Callers and would get
+// the same stage, they keep their Callers, so that the report can still tell them apart.
 func (f forks) setCallersToStages(runs []Run, chains []Chain) {
 	type stage struct {
 		event, line string
