@@ -29,7 +29,9 @@ func (g *group) join(requests []*acceptRequest) (start bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, requests...)
-	if start = len(g.waiting) > 0 && g.activeWriters == 0 || len(g.waiting) >= minGroupSize && g.activeWriters < g.maxWriters; start {
+	start = len(g.waiting) > 0 && g.activeWriters == 0 ||
+		len(g.waiting) >= minGroupSize && g.activeWriters < g.maxWriters
+	if start {
 		g.activeWriters++
 	}
 	return start
@@ -39,7 +41,8 @@ func (g *group) join(requests []*acceptRequest) (start bool) {
 func (g *group) leave() (end bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if end = len(g.waiting) == 0 || len(g.waiting) < minGroupSize && g.activeWriters > 1; end {
+	end = len(g.waiting) == 0 || len(g.waiting) < minGroupSize && g.activeWriters > 1
+	if end {
 		g.activeWriters--
 	}
 	return end
@@ -51,11 +54,13 @@ func (g *group) leave() (end bool) {
 func (g *group) take() []*acceptRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for joined, yields := 0, 0; joined < min(len(g.waiting), maxGroupSize) || len(g.waiting) < g.share() && yields < maxYields; yields++ {
+	joined, yields := 0, 0
+	for joined < min(len(g.waiting), maxGroupSize) || len(g.waiting) < g.share() && yields < maxYields {
 		joined = len(g.waiting)
 		g.mu.Unlock()
 		runtime.Gosched()
 		g.mu.Lock()
+		yields++
 	}
 	g.lastTotal = len(g.waiting) + g.taken
 	n := min(len(g.waiting), g.share(), maxGroupSize)

@@ -72,11 +72,13 @@ func whenSlow(slow func(returned <-chan struct{})) (stop func()) {
 // with preparedByApp go to the first idle worker of this process, unless the slow call returns first.
 func (w *workers[Tx]) offload(s *batchState[Tx], returned <-chan struct{}) {
 	s.releaseUnstarted()
-	if s.ready = s.keepPreparedByApp(s.ready); len(s.outcomes) > 0 {
+	s.ready = s.keepPreparedByApp(s.ready)
+	if len(s.outcomes) > 0 {
 		w.recordMessageTime(slowThreshold) // otherwise the next claim would be just as large
 		// After an error the outcomes stay in s, and the worker writes them later.
 		if _, err := w.settleAndClaim(s.token, s.outcomes, nil); err == nil {
-			s.progressed, s.outcomes = s.progressed || slices.ContainsFunc(s.outcomes, isProgress), nil
+			s.progressed = s.progressed || slices.ContainsFunc(s.outcomes, isProgress)
+			s.outcomes = nil
 			w.wakeUp()
 		}
 	}
