@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// offerAcceptance says how the failing rises can pass.
+// offerAcceptance adds a note on how to accept the rises among causes, if there are any.
 func (j *judgement) offerAcceptance(causes []diff.Cause) {
 	rises := slices.DeleteFunc(slices.Clone(causes), func(c diff.Cause) bool { return c.Better })
 	if len(rises) == 0 {
@@ -30,7 +30,8 @@ func (j *judgement) offerRemoval() {
 	j.note("to record a removed or renamed benchmark, run %s --update and commit %s", j.Name, lockFile)
 }
 
-// noteExceeded says so if a cause fails although the lock accepts a rise in each of its series.
+// noteExceeded adds a note if a cause fails although the lock accepts a rise in each of its series. The measured
+// counts then exceed the accepted ones.
 func (j *judgement) noteExceeded(causes []diff.Cause, accepted, after verdict.Record) {
 	marked := evidence.Match(accepted, after).Before
 	isUnmarked := func(p diff.Change) bool { return !marked.Has(p.Series) }
@@ -41,18 +42,19 @@ func (j *judgement) noteExceeded(causes []diff.Cause, accepted, after verdict.Re
 	}
 }
 
-// noteUnknownSize advises b.SetBytes if a copy fails, and only copies show the size of a message. A chunk then
-// counts as a message, so smaller chunks look like more copies.
+// noteUnknownSize recommends b.SetBytes if the number of copies rose and the message size is inferred from copies. A
+// chunk then counts as a message, so smaller chunks look like more copies.
 func (j *judgement) noteUnknownSize(result diff.Result, after verdict.Record) {
 	isInferred := make(map[verdict.Series]bool)
 	for _, run := range after.Runs {
 		isInferred[run.Series] = run.SizeFrom == verdict.SizeFromCopies
 	}
-	const withHeaders = 1.1 // more chunks have more headers; a larger rise of the bytes refutes the advice
+	// More chunks have more headers. If the copied bytes grew by more than this factor, chunking is not the cause.
+	const maxHeaderGrowth = 1.1
 	copiesMore := make(map[verdict.Series]bool)
 	for _, t := range result.Totals {
 		copiesMore[t.Series] = slices.ContainsFunc(t.Rows, func(row diff.Total) bool {
-			return event.Of(row.Event) == event.Copy && row.Unit == "bytes" && row.After > withHeaders*row.Before
+			return event.Of(row.Event) == event.Copy && row.Unit == "bytes" && row.After > maxHeaderGrowth*row.Before
 		})
 	}
 	mayBeChunks := func(p diff.Change) bool {
@@ -74,20 +76,20 @@ func BenchmarkHandle(b *testing.B) {
 }
 `
 
-func (j *judgement) noBenchmark() {
+func (j *judgement) reportNoBenchmark() {
 	patterns := j.Packages
 	if len(patterns) == 0 {
 		patterns = []string{gotree.Everything}
 	}
 	sentence := "no benchmark ran in " + strings.Join(patterns, " ")
-	switch nested := j.opened.nestedWithBenchmarks; {
+	switch nested := j.overview.nestedWithBenchmarks; {
 	case j.Bench != "":
 		sentence += " that matches --bench " + j.Bench
 	case len(nested) > 0:
-		sentence += "; a nested module has benchmarks, so run " + j.Name + " there: " + some(nested)
+		sentence += "; a nested module has benchmarks, so run " + j.Name + " there: " + shortList(nested)
 	default:
 		j.note("to let only the aliasing check decide, write \"benchmarks: false\" into %s", trace.SettingsFile)
 		j.outcome.Advice = exampleBenchmark
 	}
-	j.problem(outcome.NothingCompared, sentence)
+	j.addProblem(outcome.NothingCompared, sentence)
 }

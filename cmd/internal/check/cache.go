@@ -18,12 +18,12 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// keepTraces is how long a trace that is not used stays in the cache.
-const keepTraces = 7 * 24 * time.Hour
+// maxUnusedAge is how long an unused trace stays in the cache.
+const maxUnusedAge = 7 * 24 * time.Hour
 
-// sessionVariable matches the variables that differ between shells, terminals and CI jobs. Any
-// other may be one that the code under test reads.
-var sessionVariable = regexp.MustCompile(`^((PWD|OLDPWD|SHLVL|_|COLUMNS|LINES|WINDOWID)=|TERM|ITERM_|TMUX|SSH_|VSCODE_|XDG_SESSION_|GIT_|GITHUB_|RUNNER_|ACTIONS_)`)
+// ignoredEnvVar matches the environment variables that differ between shells, terminals and CI jobs. All other
+// variables are part of the cache key, because the code under test may read them.
+var ignoredEnvVar = regexp.MustCompile(`^((PWD|OLDPWD|SHLVL|_|COLUMNS|LINES|WINDOWID)=|TERM|ITERM_|TMUX|SSH_|VSCODE_|XDG_SESSION_|GIT_|GITHUB_|RUNNER_|ACTIONS_)`)
 
 // A cache keeps the traces of a base. It only saves time, so it ignores a directory that cannot be
 // read or written. Its zero value keeps nothing.
@@ -31,19 +31,20 @@ var sessionVariable = regexp.MustCompile(`^((PWD|OLDPWD|SHLVL|_|COLUMNS|LINES|WI
 // A trace is valid while the commit, msgpath, the toolchain, the settings, the environment, the test files
 // and the files that both sides share are unchanged.
 type cache struct {
-	dir       string // "" if the user has no cache directory
-	condition []byte // digest of what all of the base's traces depend on
+	dir          string // "" if the user has no cache directory
+	inputsDigest []byte // a digest of the inputs that all traces of the base depend on
 }
 
-// openCache returns the cache of a base. shared are the files and directories that git does not have.
-func openCache(c *change.Change, commit string, shared []string) (cache, error) {
+// openCache returns the cache for the base at commit. untracked lists the files and directories that git does not
+// track, which both sides therefore share.
+func openCache(c *change.Change, commit string, untracked []string) (cache, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
 		return cache{}, nil
 	}
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%s %q %q %d", commit, c.Head.Dir, c.Head.Go, runtime.NumCPU())
-	fmt.Fprintf(sum, " %q", slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), sessionVariable.MatchString))
+	fmt.Fprintf(sum, " %q", slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), ignoredEnvVar.MatchString))
 	self, err := os.Executable()
 	if err != nil {
 		return cache{}, err
@@ -51,22 +52,22 @@ func openCache(c *change.Change, commit string, shared []string) (cache, error) 
 	if err := copyFile(sum, self); err != nil {
 		return cache{}, err
 	}
-	// The base is built with some files of the working tree, and may read any at run time.
+	// The base is built with some files of the working tree, and may read others at run time.
 	fmt.Fprint(sum, digestOf(c.Head, append(slices.Sorted(maps.Keys(c.Head.Overlay)), c.Head.Go["GOWORK"])))
-	for _, path := range slices.Concat(shared, c.OtherFiles) {
+	for _, path := range slices.Concat(untracked, c.OtherFiles) {
 		fmt.Fprintf(sum, " %q", path)
-		describeFiles(sum, path)
+		writeFileStats(sum, path)
 	}
-	opened := cache{dir: filepath.Join(dir, "msgpath", "check"), condition: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
+	opened := cache{dir: filepath.Join(dir, "msgpath", "check"), inputsDigest: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
 	opened.evict()
 	return opened, nil
 }
 
-// digestOf returns a digest of the names and texts of some files.
+// digestOf returns a digest of the names and contents of the named files in t.
 func digestOf(t *gotree.Tree, names []string) string {
 	sum := sha256.New()
 	for _, name := range names {
-		text, _ := t.ReadFile(name) // one that cannot be read fails the build, if it matters
+		text, _ := t.ReadFile(name) // an unreadable file fails the build if the build needs it
 		fmt.Fprintf(sum, "%q %q", name, text)
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil)) //msgpath:uncounted of source files, not a message
@@ -82,8 +83,8 @@ func copyFile(w io.Writer, name string) error {
 	return err
 }
 
-// describeFiles writes the name, size and time of a file, or of each file below a directory.
-func describeFiles(w io.Writer, dir string) {
+// writeFileStats writes the name, size and modification time of each file below dir, or of dir itself if it is a file.
+func writeFileStats(w io.Writer, dir string) {
 	_ = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil: // the go command cannot read it either
@@ -99,15 +100,15 @@ func describeFiles(w io.Writer, dir string) {
 }
 
 func (c cache) file(key string) string {
-	return filepath.Join(c.dir, fmt.Sprintf("%x.trace", sha256.Sum256(fmt.Append(nil, c.condition, key)))) //msgpath:uncounted of settings, not a message
+	return filepath.Join(c.dir, fmt.Sprintf("%x.trace", sha256.Sum256(fmt.Append(nil, c.inputsDigest, key)))) //msgpath:uncounted of settings, not a message
 }
 
-// get returns a trace, or nil.
+// get returns the trace that is stored under key, or nil.
 func (c cache) get(key string) []byte {
 	if c.dir == "" {
 		return nil
 	}
-	_ = os.Chtimes(c.file(key), time.Time{}, time.Now()) // for evict
+	_ = os.Chtimes(c.file(key), time.Time{}, time.Now()) // mark the file as used, so that evict keeps it
 	data, err := os.ReadFile(c.file(key))
 	if err != nil {
 		return nil
@@ -115,7 +116,7 @@ func (c cache) get(key string) []byte {
 	return data
 }
 
-// put stores a trace. It appears by rename, so that no other check reads half of it.
+// put stores a trace. It writes a temporary file and renames it, so that a concurrent check never reads half a trace.
 func (c cache) put(key string, data []byte) {
 	if c.dir == "" || os.MkdirAll(c.dir, 0o700) != nil {
 		return
@@ -129,7 +130,7 @@ func (c cache) put(key string, data []byte) {
 func (c cache) evict() {
 	entries, _ := os.ReadDir(c.dir)
 	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > keepTraces {
+		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > maxUnusedAge {
 			_ = os.Remove(filepath.Join(c.dir, entry.Name()))
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// noteHandWritten names the hand-written methods behind the failing rises. A trace cannot tell added work from
-// work that has moved into such a method:
+// noteHandWritten adds a note that names the hand-written encode and decode methods behind the failing rises. A trace
+// counts such a method by its name, so it cannot tell added work from uncounted work that has moved into the method:
 //
 //	buf = appendPacket(buf, p)  =>  buf = p.MarshalAppend(buf)
 func (j *judgement) noteHandWritten(causes []diff.Cause, before, after verdict.Record) {
@@ -22,12 +22,12 @@ func (j *judgement) noteHandWritten(causes []diff.Cause, before, after verdict.R
 			if cause.Better || kind != event.Decode && kind != event.Encode {
 				continue
 			}
-			was, is := handWrittenAt(before, p.Place), handWrittenAt(after, p.Place)
-			if is.total <= was.total {
+			onBase, onHead := handWrittenAt(before, p.Place), handWrittenAt(after, p.Place)
+			if onHead.total <= onBase.total {
 				continue // the methods have at most been renamed
 			}
-			for _, method := range slices.Sorted(maps.Keys(is.byMethod)) {
-				if is.byMethod[method] > was.byMethod[method] {
+			for _, method := range slices.Sorted(maps.Keys(onHead.byMethod)) {
+				if onHead.byMethod[method] > onBase.byMethod[method] {
 					j.noteAbout(note, method)
 				}
 			}
@@ -35,13 +35,14 @@ func (j *judgement) noteHandWritten(causes []diff.Cause, before, after verdict.R
 	}
 }
 
-// handWritten is the events per message that are calls of hand-written methods.
+// handWritten counts the calls of hand-written methods per message.
 type handWritten struct {
 	total    float64
 	byMethod map[string]float64 // empty for a lock, which has no call stacks
 }
 
-// handWrittenAt sums the first run of a place's series and event, over all call sites.
+// handWrittenAt sums the calls of hand-written methods for at.Series and at.Event, over all call sites in the
+// first run of r.
 func handWrittenAt(r verdict.Record, at verdict.Place) handWritten {
 	w := handWritten{byMethod: make(map[string]float64)}
 	isAt := func(p verdict.Place, run int) bool { return run == 1 && p.Series == at.Series && p.Event == at.Event }

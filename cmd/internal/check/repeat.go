@@ -10,60 +10,62 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// repeat traces a benchmark again, so that diff can tell a change from a race. The sides take turns, because
-// a cached trace may be from a time when the machine was less busy. Against a lock, only the working tree runs.
+// repeat traces a benchmark again, up to rule.RunsPerSide traces on each side, so that package diff can tell a change
+// from a race. The sides take turns, because the base's cached trace may be from a time when the machine was less
+// busy. If the lock is the baseline, only the working tree runs.
 func (e *experiment) repeat(ctx context.Context, t trial) (trial, error) {
 	e.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
 	started := time.Now()
-	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < e.limit }
+	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < e.timeLimit }
 	for round := 1; round < rule.RunsPerSide || mayReplaceFailed(round); round++ {
-		if e.lock == nil && len(t.before.traces) < rule.RunsPerSide {
-			again, err := e.baseAgain(ctx, t.baseline, t.limit)
+		if e.lockedRows == nil && len(t.before.traces) < rule.RunsPerSide {
+			again, err := e.rerunBase(ctx, t.baseline, t.repeatTimeLimit)
 			if err != nil {
 				return t, err
 			}
-			if again.isWorseThan(t.before) { // the base has passed before, and the change is not at fault
-				t.repeatFailed = true
+			if again.isMoreBrokenThan(t.before) { // a failure of the base is not the change's fault
+				t.baseRepeatFailed = true
 			} else {
-				t.before = t.before.with(again)
+				t.before = t.before.withRepeat(again)
 			}
 		}
 		if len(t.after.traces) >= rule.RunsPerSide {
 			continue
 		}
-		again, err := e.again(ctx, workingTree, t.after, t.limit)
+		again, err := e.rerun(ctx, workingTree, t.after, t.repeatTimeLimit)
 		switch {
 		case err != nil:
 			return t, err
-		case !again.isWorseThan(t.after):
-			t.after = t.after.with(again)
+		case !again.isMoreBrokenThan(t.after):
+			t.after = t.after.withRepeat(again)
 		case !t.isFlaky:
-			// The first failure is settled like one in the first run.
+			// The first failure among the repeats is handled like a failure in the first run.
 			failed := t
 			failed.after = again
-			settled, err := e.retry(ctx, failed)
-			if err != nil || settled.after.isWorseThan(t.after) {
+			settled, err := e.retryNewlyBroken(ctx, failed)
+			if err != nil || settled.after.isMoreBrokenThan(t.after) {
 				return settled, err
 			}
-			settled.after = t.after.with(settled.after)
+			settled.after = t.after.withRepeat(settled.after)
 			t = settled
 		}
 	}
 	return t, nil
 }
 
-// differs reports whether the verdict would name a change, even one that decides nothing, or allocations have
-// moved between lines: a line that allocates less by chance can hide a new one.
+// differs reports whether the traces differ enough to be repeated. They do if diff.Review finds any rise or fall,
+// even one that does not affect the exit code. They also do if allocations have moved between source lines, because a
+// line that allocates less by chance can hide a new allocation in another.
 func (o Options) differs(before, after verdict.Record) bool {
-	// The runs of two benchmarks with one name would be taken for each other's repeats.
-	hasTwins := len(after.Runs) > len(after.Series())
-	if len(before.Runs) == 0 || len(after.Runs) == 0 || hasTwins {
+	// Two benchmarks can have the same name. If they were repeated, their runs would be mistaken for each other's.
+	hasDuplicateNames := len(after.Runs) > len(after.Series())
+	if len(before.Runs) == 0 || len(after.Runs) == 0 || hasDuplicateNames {
 		return false
 	}
 	if r := diff.Review(before, after, o.diffOptions()); len(r.Causes)+len(r.Rises)+len(r.Falls) > 0 {
 		return true
 	}
-	type line struct{ benchmark, function, text string } // the text * is for the whole function
+	type line struct{ benchmark, function, text string } // the text "*" stands for the whole function
 	rises := make(map[line]float64)
 	for sign, r := range map[float64]verdict.Record{-1: before, +1: after} {
 		for _, f := range r.Facts {
@@ -72,7 +74,7 @@ func (o Options) differs(before, after verdict.Record) bool {
 			}
 		}
 		for _, chain := range r.Chains {
-			if event.Of(chain.Event) == event.Alloc && len(before.Chains) > 0 { // a lock has only functions
+			if event.Of(chain.Event) == event.Alloc && len(before.Chains) > 0 { // a lock has no source lines
 				rises[line{chain.Path, chain.Site, r.Runs[0].Source.Texts[chain.Line]}] += sign * chain.Steady
 			}
 		}
@@ -85,8 +87,9 @@ func (o Options) differs(before, after verdict.Record) bool {
 	return false
 }
 
-// highestOfRepeats returns one run of each repeated series, with the highest figures of each call site. Later runs
-// of the same code then rarely all exceed it. Two runs are two benchmarks of one name, and stay.
+// highestOfRepeats merges the runs of each repeated series into one, with the highest figures of each call site. Later
+// runs of the same code then rarely all exceed those figures. A series with only two runs is left as it is, because
+// the runs are two benchmarks with the same name.
 func highestOfRepeats(r verdict.Record) verdict.Record {
 	index := r.Index()
 	isKept := func(s verdict.Series, number int) bool { return number == 1 || !rule.AreRepeats(len(index.Of(s).Runs)) }

@@ -21,7 +21,7 @@ func TestRenamedBenchmark(t *testing.T) {
 		"and not compared": {sameCode, failing(failed), serving(2), "WORSE: no longer measured"},
 	} {
 		serve := subject{Benchmark: gotree.Benchmark{Package: codec, Function: "BenchmarkServe"}, isNew: true, formerNames: tt.formerNames}
-		old := trialOf(removed, baseline{own: copying(2)}, measurement{})
+		old := trialOf(removed, baseline{ownRun: copying(2)}, measurement{})
 		_, text := printed(t, observed(trialOf(serve, baseline{before: tt.before}, tt.after), old))
 		if !strings.HasPrefix(text, tt.begins) {
 			t.Errorf("%s: got %s", name, text)

@@ -38,7 +38,7 @@ func Handle(link Link, wire []byte) {
 		"in all runs":      {runs(1, 1, 1), 1},
 		"in the first run": {runs(1, 2, 1), 0},
 	} {
-		if got := lessWork(c, []trial{{baseline: baseline{before: runs(2, 2, 2)}, after: test.after}}, event.Copy); len(got) != test.want {
+		if got := linesWithLessWork(c, []trial{{baseline: baseline{before: runs(2, 2, 2)}, after: test.after}}, event.Copy); len(got) != test.want {
 			t.Errorf("with one copy less %s, got the lines %v, want %d", name, got, test.want)
 		}
 	}
@@ -73,10 +73,10 @@ func Deliver(m []byte) {
 	validate := []string{"codec.Validate codec/frame.go:4"}
 	deliver := []string{"codec.again codec/frame.go:9", "codec.Deliver codec/frame.go:7"}
 	trials := []trial{unedited(decoding(validate, deliver), decoding(validate))}
-	if got := lessWork(c, trials, event.Decode); len(got) != 1 || got[0].Number != 7 {
+	if got := linesWithLessWork(c, trials, event.Decode); len(got) != 1 || got[0].Number != 7 {
 		t.Errorf("got the lines %v, want only that of Deliver", got)
 	}
-	if got := lessWork(c, trials, event.Copy); len(got) != 0 {
+	if got := linesWithLessWork(c, trials, event.Copy); len(got) != 0 {
 		t.Errorf("got the lines %v with fewer copies", got)
 	}
 }
