@@ -145,15 +145,16 @@ func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 	return compared, goals
 }
 
-// Goal formats the goal, such as "≤ 0.85". It returns "" if there is none.
+// Goal formats the goal, such as "≤ 0.85" or "≥ 0.50 and ≤ 0.85". It returns "" if there is none.
 func (r Ratio) Goal() (goal string) {
+	var bounds []string
 	if r.AtLeast != 0 {
-		goal = fmt.Sprintf("≥ %.2f", r.AtLeast)
+		bounds = append(bounds, fmt.Sprintf("≥ %.2f", r.AtLeast))
 	}
 	if r.AtMost != 0 {
-		goal += fmt.Sprintf("≤ %.2f", r.AtMost)
+		bounds = append(bounds, fmt.Sprintf("≤ %.2f", r.AtMost))
 	}
-	return goal
+	return strings.Join(bounds, " and ")
 }
 
 // Interval returns the median with its confidence interval, as "0.71 (0.68-0.74)".

@@ -104,3 +104,19 @@ nothing         CPU time/msg          n/a                        n/a     0
 		}
 	}
 }
+
+func TestRatioGoal(t *testing.T) {
+	for _, c := range []struct {
+		ratio Ratio
+		want  string
+	}{
+		{Ratio{}, ""},
+		{Ratio{AtLeast: 0.5}, "≥ 0.50"},
+		{Ratio{AtMost: 0.85}, "≤ 0.85"},
+		{Ratio{AtLeast: 0.5, AtMost: 0.85}, "≥ 0.50 and ≤ 0.85"},
+	} {
+		if got := c.ratio.Goal(); got != c.want {
+			t.Errorf("AtLeast %v, AtMost %v: got %q, want %q", c.ratio.AtLeast, c.ratio.AtMost, got, c.want)
+		}
+	}
+}
