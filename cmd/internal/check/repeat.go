@@ -16,7 +16,9 @@ import (
 func (e *experiment) repeat(ctx context.Context, t trial) (trial, error) {
 	e.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
 	started := time.Now()
-	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < e.timeLimit }
+	mayReplaceFailed := func(round int) bool {
+		return t.isFlaky && round <= maxRetries && time.Since(started) < e.timeLimit
+	}
 	for round := 1; round < rule.RunsPerSide || mayReplaceFailed(round); round++ {
 		if e.lockedRows == nil && len(t.before.traces) < rule.RunsPerSide {
 			again, err := e.rerunBase(ctx, t.baseline, t.repeatTimeLimit)

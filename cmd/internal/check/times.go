@@ -59,7 +59,8 @@ func (s *session) time(ctx context.Context, trials []trial) (t timings, err erro
 			}
 		}
 	}
-	if t.timedCount = len(all); t.timedCount == 0 {
+	t.timedCount = len(all)
+	if t.timedCount == 0 {
 		return t, nil
 	}
 	t.before, t.after, err = s.timeRounds(ctx, all)
@@ -83,7 +84,10 @@ func (s *session) time(ctx context.Context, trials []trial) (t timings, err erro
 func (s *session) timeRounds(ctx context.Context, all []timedSeries) (before, after verdict.Record, err error) {
 	for i, series := range all {
 		// The slower side sets the iteration count, so that a large regression does not make the rounds long.
-		all[i].iterations = min(series.before.iterationsPerRound(ctx, series.Run), series.after.iterationsPerRound(ctx, series.Run))
+		all[i].iterations = min(
+			series.before.iterationsPerRound(ctx, series.Run),
+			series.after.iterationsPerRound(ctx, series.Run),
+		)
 	}
 	plan, err := rounds.Choose(len(all), len(all), func(round, i int) (before, after float64, err error) {
 		s.log.progress("measuring the noise of %s", fullName(all[i].Run))
