@@ -34,8 +34,8 @@ func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Serie
 }
 
 // StandsForBaseline reports whether s is treated as if it had the path [BaselinePath], so that a budget's limits for
-// that path apply to it. That holds if s is from a CSV without paths. x is the index of a record that [Check] has
-// returned.
+// that path apply to it. That holds if s is from a CSV without paths, and x has no such path for the scenario of s.
+// x is the index of a record that [Check] has returned.
 func StandsForBaseline(x *verdict.Index, s verdict.Series) bool {
 	isPathless := s.Path == "" && FormatOf(x.Of(s).Runs[0]) == format.CSV
 	return isPathless && !x.Has(verdict.Series{Scenario: s.Scenario, Path: BaselinePath})

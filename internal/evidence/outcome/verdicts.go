@@ -10,6 +10,6 @@ const (
 	VerdictCostlier        = "COSTLIER" // a rise that does not fail the comparison
 	VerdictBetter          = "BETTER"
 	VerdictSame            = "SAME"
-	VerdictNotCompared     = "NOT COMPARED" // the code before the change has no valid run to compare with
+	VerdictNotCompared     = "NOT COMPARED" // no benchmark ran a changed function, or none could be compared
 	VerdictCheaper         = "CHEAPER"
 )

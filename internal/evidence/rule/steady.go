@@ -110,9 +110,9 @@ func SteadyRate(rate float64, reused bool) float64 {
 // SteadyGrowth returns the steady count, over a whole run, of a call stack that allocates to grow a slice, a buffer or
 // a map. total.Steady is the stack's share of [SteadyRate]. pooled says that the stack allocates for a pool.
 //
-// How often a container grows depends on sizes, so the result is capped. If the stack allocates several times per
-// message, each message must have its own container, and up to two allocations per message count. A long-lived
-// container grows that often only if it is from a pool. In all other cases, at most one allocation per message counts.
+// How often a container grows depends on sizes, so the result is capped. If the stack is not pooled and allocates
+// several times per message, up to two allocations per message count: a container that outlives the messages grows
+// that often only if it is from a pool. In all other cases, at most one allocation per message counts.
 func SteadyGrowth(total Amount, messages float64, pooled bool) float64 {
 	const minStepsPerMessage = 1.5
 	if !pooled && total.Count >= minStepsPerMessage*messages {

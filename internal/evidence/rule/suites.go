@@ -17,8 +17,8 @@ func (s Suite) MayDiffer() bool {
 	return !isSame && (s.All.differsInEveryRun() || s.Changed.differsInEveryRun())
 }
 
-// Differs reports whether the runs establish a difference. onlyChanged says that the difference was found in s.Changed
-// alone. That happens if s.Other varies without a clear change, because its noise could hide the difference in s.All.
+// Differs reports whether the runs establish a difference. onlyChanged says that it is the difference of s.Changed, and
+// not of s.All. That happens if s.Other varies without a clear change, because its noise could hide the difference.
 func (s Suite) Differs() (differs, onlyChanged bool) {
 	other := s.Other.rangesOf(ByCount)
 	switch {
