@@ -7,17 +7,17 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A graph has the places that each value of one function may refer to, and the edges between them.
+// A graph holds the places that each value of one function may refer to, and the edges between those places.
 type graph struct {
 	order
 	program *program
 
-	targets  map[slot][]*place
-	roots    []*place // in the order of their first use, which is alike on both sides
-	rootsBy  map[rootKey]*place
-	hasGrown bool // the current pass has added a target or an edge
+	targets   map[slot][]*place
+	roots     []*place // in the order of their first use, which is the same on both sides
+	rootByKey map[rootKey]*place
+	hasGrown  bool // the current pass has added a target or an edge
 
-	allMentions []*ssa.DebugRef                     // see mentions
+	allMentions []*ssa.DebugRef                     // caches the result of mentions
 	staleAfter  map[ssa.Instruction]ssa.Instruction // for each stale use, the refill before it
 }
 
@@ -36,20 +36,20 @@ func (s slot) typ() types.Type {
 
 // A rootKey has the fields of a [place] that identify a root.
 type rootKey struct {
-	kind  kind
-	name  string
-	index int
-	born  ssa.Instruction
+	kind     kind
+	name     string
+	index    int
+	producer ssa.Instruction
 }
 
-// graphOf reads a function that has a body.
+// graphOf builds the graph of a function, which must have a body.
 func (p *program) graphOf(code *ssa.Function) *graph {
-	g := &graph{order: orderOf(code), program: p, targets: make(map[slot][]*place), rootsBy: make(map[rootKey]*place)}
+	g := &graph{order: orderOf(code), program: p, targets: make(map[slot][]*place), rootByKey: make(map[rootKey]*place)}
 	for i, v := range code.Params {
-		g.add(v, g.root(rootKey{kind: parameter, name: v.Name(), index: i}))
+		g.addTargets(v, g.root(rootKey{kind: parameter, name: v.Name(), index: i}))
 	}
 	for i, v := range code.FreeVars {
-		g.add(v, g.root(rootKey{kind: parameter, name: v.Name(), index: len(code.Params) + i}))
+		g.addTargets(v, g.root(rootKey{kind: parameter, name: v.Name(), index: len(code.Params) + i}))
 	}
 
 	blocks := g.sortedBlocks()
@@ -57,7 +57,7 @@ func (p *program) graphOf(code *ssa.Function) *graph {
 		g.hasGrown = false
 		for _, b := range blocks {
 			for _, instruction := range b.Instrs {
-				g.read(instruction)
+				g.readInstruction(instruction)
 			}
 		}
 		if !g.hasLoop || !g.hasGrown {
@@ -67,46 +67,47 @@ func (p *program) graphOf(code *ssa.Function) *graph {
 	return g
 }
 
+// root returns the root that key identifies, and creates it on first use.
 func (g *graph) root(key rootKey) *place {
-	if g.rootsBy[key] == nil {
-		g.rootsBy[key] = &place{kind: key.kind, name: key.name, index: key.index, born: key.born}
-		g.roots = append(g.roots, g.rootsBy[key])
+	if g.rootByKey[key] == nil {
+		g.rootByKey[key] = &place{kind: key.kind, name: key.name, index: key.index, producer: key.producer}
+		g.roots = append(g.roots, g.rootByKey[key])
 	}
-	return g.rootsBy[key]
+	return g.rootByKey[key]
 }
 
-// obtained returns the memory that an instruction makes or obtains.
-func (g *graph) obtained(k kind, name string, at ssa.Instruction) *place {
-	return g.root(rootKey{kind: k, name: name, born: at})
+// memoryFrom returns the root for the memory that the instruction at allocates or obtains.
+func (g *graph) memoryFrom(k kind, name string, at ssa.Instruction) *place {
+	return g.root(rootKey{kind: k, name: name, producer: at})
 }
 
 // newBytes returns the bytes that an instruction allocates.
 func (g *graph) newBytes(at ssa.Instruction) *place {
-	p := g.obtained(own, "bytes", at)
+	p := g.memoryFrom(allocated, "bytes", at)
 	p.isBytes = true
 	return p
 }
 
-// of returns the places that a value may refer to.
-func (g *graph) of(v ssa.Value) []*place {
+// pointsTo returns the places that a value may refer to.
+func (g *graph) pointsTo(v ssa.Value) []*place {
 	if variable, ok := v.(*ssa.Global); ok {
 		return []*place{g.root(rootKey{kind: global, name: variable.String()}).seenAs(variable.Type())}
 	}
 	return g.targets[slot{v, 0}]
 }
 
-func (g *graph) ofEach(values []ssa.Value) (places [][]*place) {
+func (g *graph) pointsToEach(values []ssa.Value) (places [][]*place) {
 	for _, v := range values {
-		places = append(places, g.of(v))
+		places = append(places, g.pointsTo(v))
 	}
 	return places
 }
 
-// add records that a value may refer to some places.
-func (g *graph) add(v ssa.Value, places ...*place) { g.addTo(slot{v, 0}, places...) }
+// addTargets records that v may refer to places.
+func (g *graph) addTargets(v ssa.Value, places ...*place) { g.addSlotTargets(slot{v, 0}, places...) }
 
-func (g *graph) addTo(s slot, places ...*place) {
-	if len(places) == 0 || !refers(s.typ()) {
+func (g *graph) addSlotTargets(s slot, places ...*place) {
+	if len(places) == 0 || !canLeadToBytes(s.typ()) {
 		return
 	}
 	for _, p := range places {
@@ -117,7 +118,7 @@ func (g *graph) addTo(s slot, places ...*place) {
 	}
 }
 
-func (g *graph) link(e edge) {
+func (g *graph) addEdge(e edge) {
 	for _, old := range e.from.edges {
 		if old.to == e.to && old.at == e.at {
 			return
@@ -127,29 +128,29 @@ func (g *graph) link(e edge) {
 	g.hasGrown = true
 }
 
-// mark records that some places go to a channel or a goroutine, or that something is done to them.
+// mark records that places go to the channel or goroutine sink k, or that the action k is done to them.
 func (g *graph) mark(k kind, places []*place, at ssa.Instruction) {
-	g.send(rootKey{kind: k}, places, at)
+	g.addToSink(rootKey{kind: k}, places, at)
 }
 
-// marked returns the edges that mark has recorded.
+// marked returns the edges that mark has recorded for k.
 func (g *graph) marked(k kind) []*edge {
-	if root := g.rootsBy[rootKey{kind: k}]; root != nil {
+	if root := g.rootByKey[rootKey{kind: k}]; root != nil {
 		return root.edges
 	}
 	return nil
 }
 
-// send records that some places go to a sink that is not memory.
-func (g *graph) send(sink rootKey, places []*place, at ssa.Instruction) {
+// addToSink records that some places go to a sink that is not memory.
+func (g *graph) addToSink(sink rootKey, places []*place, at ssa.Instruction) {
 	for _, p := range places {
-		g.link(edge{from: g.root(sink), to: p, at: at})
+		g.addEdge(edge{from: g.root(sink), to: p, at: at})
 	}
 }
 
-// load returns what a value of a type refers to, if it is read from some places.
+// load returns the places that a value of type t refers to, if the instruction at reads it from the places in from.
 func (g *graph) load(from []*place, t types.Type, at ssa.Instruction) (places []*place) {
-	if !refers(t) {
+	if !canLeadToBytes(t) {
 		return nil
 	}
 	switch t.Underlying().(type) {
@@ -157,27 +158,27 @@ func (g *graph) load(from []*place, t types.Type, at ssa.Instruction) (places []
 		return from
 	}
 	for _, p := range from {
-		edges, isUntouched := g.visible(p, at)
+		edges, isUntouched := g.visibleEdges(p, at)
 		for _, e := range edges {
 			places = append(places, e.to)
 		}
-		// Older memory had content before the call. A string in it is taken to be immutable.
-		if isUntouched && p.kind != own && p.depth() < maxDepth && !isString(t) {
+		// Memory that this call did not allocate had content already. A string in it is assumed to be immutable.
+		if isUntouched && p.kind != allocated && p.depth() < maxDepth && !isString(t) {
 			places = append(places, p.child(pointee).seenAs(t))
 		}
 	}
 	return distinct(places)
 }
 
-// store records that a value of a type, which refers to some places, is written into others.
+// store records that the instruction at writes a value of type t, which refers to places, to the places in into.
 func (g *graph) store(into, places []*place, t types.Type, at ssa.Instruction) {
-	if !refers(t) {
+	if !canLeadToBytes(t) {
 		return
 	}
 	switch t := t.Underlying().(type) {
 	case *types.Struct:
 		for field := range t.Fields() {
-			if refers(field.Type()) {
+			if canLeadToBytes(field.Type()) {
 				content := g.load(children(places, field.Name(), field), field.Type(), at)
 				g.store(children(into, field.Name(), field), content, field.Type(), at)
 			}
@@ -186,23 +187,23 @@ func (g *graph) store(into, places []*place, t types.Type, at ssa.Instruction) {
 		g.store(elements(into), g.load(places, t.Elem(), at), t.Elem(), at)
 	default:
 		if isOneVariable(into) {
-			g.link(edge{from: into[0], at: at, replaces: true})
+			g.addEdge(edge{from: into[0], at: at, replaces: true})
 		}
 		for _, from := range into {
 			for _, to := range places {
-				g.link(edge{from: from, to: to, at: at})
+				g.addEdge(edge{from: from, to: to, at: at})
 			}
 		}
 	}
 }
 
-// isOneVariable reports whether a store into some places surely ends what they referred to.
+// isOneVariable reports whether places is a single variable, so that a store surely replaces its old content.
 func isOneVariable(places []*place) bool { return len(places) == 1 && !places[0].isElement() }
 
-// visible returns the edges of a place that an instruction may see, and whether it may see what was
-// there when the call began.
-func (g *graph) visible(p *place, at ssa.Instruction) (edges []*edge, isUntouched bool) {
-	var last ssa.Instruction // the latest store that replaces, on every path
+// visibleEdges returns the edges of p that may hold when the instruction at runs. isUntouched reports whether p may
+// then still have the content that it had when the call began.
+func (g *graph) visibleEdges(p *place, at ssa.Instruction) (edges []*edge, isUntouched bool) {
+	var last ssa.Instruction // the latest replacing store that runs on every path to at
 	for _, e := range p.edges {
 		if e.replaces && g.dominates(e.at, at) && (last == nil || g.dominates(last, e.at)) {
 			last = e.at
@@ -217,31 +218,31 @@ func (g *graph) visible(p *place, at ssa.Instruction) (edges []*edge, isUntouche
 	return edges, last == nil
 }
 
-// lasting returns the edges of a place that may hold when the function returns.
-func (g *graph) lasting(p *place) (edges []*edge) {
+// edgesAtReturn returns the edges of a place that may hold when the function returns.
+func (g *graph) edgesAtReturn(p *place) (edges []*edge) {
 	if len(p.edges) == 0 {
 		return nil
 	}
-	canLose := len(g.returns) > 0 && slices.ContainsFunc(p.edges, func(e *edge) bool { return e.replaces })
-	holds := make(map[*edge]bool)
-	if canLose {
+	hasReplacingStore := len(g.returns) > 0 && slices.ContainsFunc(p.edges, func(e *edge) bool { return e.replaces })
+	isVisibleAtReturn := make(map[*edge]bool)
+	if hasReplacingStore {
 		for _, r := range g.returns {
-			visible, _ := g.visible(p, r)
+			visible, _ := g.visibleEdges(p, r)
 			for _, e := range visible {
-				holds[e] = true
+				isVisibleAtReturn[e] = true
 			}
 		}
 	}
 	for _, e := range p.edges {
-		if e.to != nil && (!canLose || holds[e]) {
+		if e.to != nil && (!hasReplacingStore || isVisibleAtReturn[e]) {
 			edges = append(edges, e)
 		}
 	}
 	return edges
 }
 
-// isInput reports whether a place is a parameter itself, and no receiver or captured variable.
-func (g *graph) isInput(p *place) bool {
+// isPlainParameter reports whether p is a parameter itself: not its field, a receiver or a captured variable.
+func (g *graph) isPlainParameter(p *place) bool {
 	isReceiver := p.index == 0 && g.code.Signature.Recv() != nil
 	return p.kind == parameter && p.parent == nil && p.index < len(g.code.Params) && !isReceiver
 }

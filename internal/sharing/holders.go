@@ -7,8 +7,8 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file finds the bytes that a function makes and gives to several holders. They are nobody else's, so their
-// origin stays private, but each holder sees what the others do to them:
+// This file finds the bytes that a function allocates and gives to several holders, that is, places that refer to
+// them. The bytes came from nobody else, so their origin stays private, but each holder sees the others' writes:
 //
 //	p := make([]byte, n)
 //	a <- p
@@ -21,50 +21,50 @@ func markSeveralHolders(flows []flow) {
 		byBytes[w.bytes()] = append(byBytes[w.bytes()], w)
 	}
 	for i, w := range flows {
-		flows[i].hasOtherHolder = w.origin == private && slices.ContainsFunc(byBytes[w.bytes()], w.isHeldWith)
+		flows[i].hasOtherHolder = w.origin == private && slices.ContainsFunc(byBytes[w.bytes()], w.sharesBytesWith)
 	}
 }
 
-// isHeldWith reports whether one run can give the same new bytes to the sinks of two flows.
-func (w flow) isHeldWith(other flow) bool {
-	if w.bytes() != other.bytes() || w.isText() || other.isText() {
+// sharesBytesWith reports whether one call can give the same new bytes to the sinks of both w and other.
+func (w flow) sharesBytesWith(other flow) bool {
+	if w.bytes() != other.bytes() || w.isStringData() || other.isStringData() {
 		return false
 	}
-	if w.kind().isAction() || other.kind().isAction() || w.fillsFor(other) || other.fillsFor(w) {
+	if w.kind().isAction() || other.kind().isAction() || w.fillsBufferFor(other) || other.fillsBufferFor(w) {
 		return false
 	}
-	g, born := w.graph, w.bytes().root().born
-	// The holders are where the paths part.
+	g, producer := w.graph, w.bytes().root().producer
+	// The holders are at the first edges in which the two paths differ.
 	for i := range min(len(w.path), len(other.path)) {
 		a, b := w.path[i], other.path[i]
 		switch {
 		case a == b:
 		case a.at == b.at: // all buffers that a callee makes are one place, and a select sends only once
-			_, isChoice := a.at.(*ssa.Select)
-			return a.from != b.from && a.at != born && !isChoice
+			_, isSelect := a.at.(*ssa.Select)
+			return a.from != b.from && a.at != producer && !isSelect
 		case a.from == b.from && a.from.kind.isMemory() && !a.from.isElement(): // one variable, set twice
 			return false
 		default:
-			return g.reachesWithout(a.at, b.at, born) || g.reachesWithout(b.at, a.at, born)
+			return g.reachesWithout(a.at, b.at, producer) || g.reachesWithout(b.at, a.at, producer)
 		}
 	}
 	return false
 }
 
-// fillsFor reports whether a flow is a call that gets a buffer before another flow does, and before the buffer
-// has any content. Such a call is there to fill it:
+// fillsBufferFor reports whether w passes a buffer to a call before the buffer has any content, and before the sink
+// of other gets it. Such a call is there to fill the buffer:
 //
 //	p := make([]byte, n)
 //	codec.Encode(p)
 //	return p
-func (w flow) fillsFor(other flow) bool {
-	g, born := w.graph, w.bytes().root().born
-	if w.kind() != argument || g.reachesWithout(other.at(), w.at(), born) {
+func (w flow) fillsBufferFor(other flow) bool {
+	g, producer := w.graph, w.bytes().root().producer
+	if w.kind() != argument || g.reachesWithout(other.at(), w.at(), producer) {
 		return false
 	}
-	switch born.(type) {
+	switch producer.(type) {
 	case *ssa.MakeSlice, *ssa.Alloc:
-	default: // a call or a conversion has given it content
+	default: // a call or a conversion has produced the buffer with content
 		return false
 	}
 	for _, root := range g.roots {
@@ -72,7 +72,7 @@ func (w flow) fillsFor(other flow) bool {
 			continue
 		}
 		for _, earlier := range root.edgesTo(w.bytes()) {
-			if g.reachesWithout(earlier.at, w.at(), born) {
+			if g.reachesWithout(earlier.at, w.at(), producer) {
 				return false
 			}
 		}
@@ -80,39 +80,41 @@ func (w flow) fillsFor(other flow) bool {
 	return true
 }
 
-// isText reports whether the new bytes of a flow are a string, which no holder can change.
-func (w flow) isText() bool {
-	made, isValue := w.bytes().root().born.(ssa.Value)
+// isStringData reports whether the new bytes of a flow are a string, which no holder can change.
+func (w flow) isStringData() bool {
+	made, isValue := w.bytes().root().producer.(ssa.Value)
 	field := w.path[len(w.path)-1].from.field
 	return (isValue && isString(made.Type())) || (field != nil && isString(field.Type()))
 }
 
 // valuesOfOtherHolders returns the expressions that give the bytes of a flow to their other holders. A run sees
-// the effect of one holder's write on another only if both have a copy.
+// the effect of one holder's write on another only if a copy is put back for both.
 func (x *comparison) valuesOfOtherHolders(w flow) (values []Value) {
-	mine, _ := x.after.handOver(w)
+	mention, _ := x.after.mentionNearestSink(w)
 	for _, other := range x.after.flows {
 		// A copy would blame the change for holders that shared the bytes before.
-		if !w.isHeldWith(other) || x.before.tally[fact{severalHolders, other.sink}] > 0 {
+		if !w.sharesBytesWith(other) || x.before.tally[fact{severalHolders, other.sink}] > 0 {
 			continue
 		}
-		theirs, value := x.after.handOver(other)
-		if mine == nil || theirs == nil || x.after.mayFillAfter(theirs, w) {
+		otherMention, value := x.after.mentionNearestSink(other)
+		if mention == nil || otherMention == nil || x.after.mayFillAfter(otherMention, w) {
 			continue
 		}
-		// A write ends the whole of another copy, so a holder of another part of the buffer gets none.
-		if mine.X == theirs.X || types.ExprString(mine.Expr) == types.ExprString(theirs.Expr) {
+		// In a run, a write through one copy invalidates the whole of another. So no copy is put back for the
+		// holder of a different part of the buffer.
+		if mention.X == otherMention.X || types.ExprString(mention.Expr) == types.ExprString(otherMention.Expr) {
 			values = append(values, value)
 		}
 	}
 	return values
 }
 
-// handOver returns the mention of the bytes that is nearest to the sink of a flow and can be copied, or nil.
-func (v *version) handOver(w flow) (*ssa.DebugRef, Value) {
+// mentionNearestSink returns the mention of the bytes that is nearest to the sink of a flow and can be copied, or
+// nil. A mention is an [ssa.DebugRef], which ties a value to an expression in the source.
+func (v *version) mentionNearestSink(w flow) (*ssa.DebugRef, Value) {
 	for _, step := range v.steps(w) {
-		if mention, ok := step.(*ssa.DebugRef); ok && slices.Contains(w.graph.of(mention.X), w.bytes()) {
-			if value, ok := v.valueAt(mention); ok {
+		if mention, ok := step.(*ssa.DebugRef); ok && slices.Contains(w.graph.pointsTo(mention.X), w.bytes()) {
+			if value, ok := v.copyableValue(mention); ok {
 				return mention, value
 			}
 		}
@@ -125,6 +127,7 @@ func (v *version) handOver(w flow) (*ssa.DebugRef, Value) {
 func (v *version) mayFillAfter(mention *ssa.DebugRef, w flow) bool {
 	return slices.ContainsFunc(v.flows, func(later flow) bool {
 		mayFill := later.kind() == written || later.kind() == argument
-		return mayFill && later.bytes() == w.bytes() && w.graph.reachesWithout(mention, later.at(), w.bytes().root().born)
+		return mayFill && later.bytes() == w.bytes() &&
+			w.graph.reachesWithout(mention, later.at(), w.bytes().root().producer)
 	})
 }

@@ -8,13 +8,13 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file reads a range over a function as an ordinary loop. The builder would move its body into a function
-// with invented parameters, and every fact in it would differ after an edit such as this one of go fix:
+// This file reads a range over a function as an ordinary loop. The SSA builder would move the loop's body into a
+// function with synthetic parameters, and every fact in the body would differ after an edit such as this by go fix:
 //
 //	for _, part := range bytes.Split(b, comma) {  =>  for part := range bytes.SplitSeq(b, comma) {
 
-// inlineLoopBodies makes the builder take each iterator of a checked file for a map. The result is not valid Go,
-// but has the control flow of the source:
+// inlineLoopBodies rewrites a type-checked file so that the builder treats each iterator as a map. The result is
+// not valid Go, but has the control flow of the source:
 //
 //	for k, v := range seq {  =>  for k, v := range seq.(map[K]V) {
 func inlineLoopBodies(file *ast.File, info *types.Info) {
@@ -62,7 +62,7 @@ func signatureOf(t types.Type) *types.Signature {
 	return nil
 }
 
-// iteratorOf returns the iterator that an instruction converts for [inlineLoopBodies], or nil.
+// iteratorOf returns the iterator if n is a type assertion that [inlineLoopBodies] has put around one, or else nil.
 func iteratorOf(n ssa.Node) ssa.Value {
 	if assertion, ok := n.(*ssa.TypeAssert); ok && signatureOf(assertion.X.Type()) != nil {
 		return assertion.X
@@ -76,8 +76,8 @@ func collectionOf(iterator ssa.Value) ssa.Value {
 	if !ok || len(call.Call.Args) == 0 {
 		return nil
 	}
-	code := codeOf(call)
-	if code == nil || code.Pkg == nil || !slices.Contains(followed, code.Pkg.Pkg.Path()) {
+	code := functionRunBy(call)
+	if code == nil || code.Pkg == nil || !slices.Contains(followedStdPackages, code.Pkg.Pkg.Path()) {
 		return nil
 	}
 	for _, user := range *call.Referrers() {
@@ -88,32 +88,32 @@ func collectionOf(iterator ssa.Value) ssa.Value {
 	return nil
 }
 
-// next reads the step of a loop over a map, a string or an iterator.
-func (g *graph) next(at *ssa.Next) {
+// readNext reads the step of a loop over a map, a string or an iterator.
+func (g *graph) readNext(at *ssa.Next) {
 	loop := at.Iter.(*ssa.Range)
 	key, value := slot{at, 1}, slot{at, 2}
 	iterator := iteratorOf(loop.X.(ssa.Node))
 	if iterator == nil {
 		if !at.IsString {
-			g.addTo(value, g.load(elements(g.of(loop.X)), value.typ(), at)...)
+			g.addSlotTargets(value, g.load(elements(g.pointsTo(loop.X)), value.typ(), at)...)
 		}
 		return
 	}
 	// for row := range table.Each calls a method. A function literal has been read where it was made.
 	if method, ok := iterator.(*ssa.MakeClosure); ok && method.Fn.Parent() == nil {
-		yield, receiver := []*place(nil), g.of(method.Bindings[0])
+		yield, receiver := []*place(nil), g.pointsTo(method.Bindings[0])
 		g.apply(g.program.summaryOf(method.Fn.(*ssa.Function)), [][]*place{yield, receiver}, loop)
 	}
 	collection := collectionOf(iterator)
 	for i, s := range []slot{key, value} {
 		switch {
 		case collection == nil: // any other iterator may reuse what it yields
-			g.addTo(s, g.callbackArgument(i, at))
+			g.addSlotTargets(s, g.callbackArgument(i, at))
 		case types.Identical(s.typ(), collection.Type()): // bytes.Lines and slices.Chunk yield parts
-			g.addTo(s, g.of(collection)...)
+			g.addSlotTargets(s, g.pointsTo(collection)...)
 		case isKeyOf(s.typ(), collection.Type()): // as in a range over the map itself, keys are not followed
 		default: // slices.Values and maps.All yield elements
-			g.addTo(s, g.load(elements(g.of(collection)), s.typ(), at)...)
+			g.addSlotTargets(s, g.load(elements(g.pointsTo(collection)), s.typ(), at)...)
 		}
 	}
 }

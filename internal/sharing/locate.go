@@ -8,15 +8,15 @@ import (
 )
 
 // This file walks from the sink of a flow back to its bytes, to find the line of a finding and the expression
-// at which a copy can be put back. In debug mode, the builder adds a mention, an [ssa.DebugRef], after each
-// expression and each assignment.
+// at which a copy can be put back. It relies on mentions. A mention is an [ssa.DebugRef], which ties a value to an
+// expression in the source. In debug mode, the builder adds one after each expression and each assignment.
 
 func (x *comparison) findingOf(m match) Finding {
 	steps := x.after.steps(m.flow)
 	f := x.after.describe(m.flow)
-	f.Function, f.Line = x.After, x.lineOf(steps)
-	if m.replacesOwnBytes {
-		f.Values, f.IsReuse = x.valueOf(m, steps), !x.wasCopied(m.flow)
+	f.Function, f.Line = x.After, x.findingLine(steps)
+	if m.replacesPrivateBytes {
+		f.Values, f.IsReuse = x.valuesToCopy(m, steps), !x.wasCopied(m.flow)
 	}
 	switch {
 	case len(f.Values) == 0:
@@ -30,8 +30,8 @@ func (x *comparison) findingOf(m match) Finding {
 
 // wasCopied reports whether the base copied the bytes of a flow.
 func (x *comparison) wasCopied(w flow) bool {
-	if w.bytes().kind == own { // all such buffers have one origin, so an unrelated copy must not count
-		return x.fell(fact{private, aCopy})
+	if w.bytes().kind == allocated { // all such buffers have one origin, so an unrelated copy must not count
+		return x.countFell(fact{private, aCopy})
 	}
 	return x.before.tally[fact{w.origin, aCopy}] > 0
 }
@@ -44,33 +44,33 @@ func (x *comparison) isOnNewLine(w flow) bool {
 	})
 }
 
-// lineOf returns the first new line among some steps, or else the edit that is nearest to the first of them.
-func (x *comparison) lineOf(steps []ssa.Instruction) int {
-	sink := 0
+// findingLine returns the first new line among steps, or else the edited line that is nearest to the first step.
+func (x *comparison) findingLine(steps []ssa.Instruction) int {
+	sinkLine := 0
 	for _, step := range steps {
 		line := x.after.lineOf(step)
 		if line != 0 && x.IsNew(line) {
 			return line
 		}
-		if sink == 0 {
-			sink = line
+		if sinkLine == 0 {
+			sinkLine = line
 		}
 	}
-	if sink == 0 {
-		_, sink = x.After.Lines()
+	if sinkLine == 0 {
+		_, sinkLine = x.After.Lines()
 	}
-	return x.NearestEdit(sink)
+	return x.NearestEdit(sinkLine)
 }
 
-// valueOf returns the expression at which a copy gives the sink private bytes again, if there is one.
-func (x *comparison) valueOf(m match, steps []ssa.Instruction) []Value {
+// valuesToCopy returns the expression at which a copy gives the sink private bytes again, or nil if there is none.
+func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 	var nearest []Value
 	for _, step := range steps {
 		mention, ok := step.(*ssa.DebugRef)
-		if !ok || !slices.Contains(m.graph.of(mention.X), m.bytes()) {
+		if !ok || !slices.Contains(m.graph.pointsTo(mention.X), m.bytes()) {
 			continue
 		}
-		value, ok := x.after.valueAt(mention)
+		value, ok := x.after.copyableValue(mention)
 		if !ok {
 			continue
 		}
@@ -95,21 +95,22 @@ func (x *comparison) valueOf(m match, steps []ssa.Instruction) []Value {
 	return nearest
 }
 
-// valueAt returns a mention as an expression that a call can be put around, if it is one.
-func (v *version) valueAt(mention *ssa.DebugRef) (_ Value, ok bool) {
+// copyableValue returns the expression of a mention, if a run can copy the bytes there: by wrapping the expression
+// in a call, or by adding a statement after the assignment to it.
+func (v *version) copyableValue(mention *ssa.DebugRef) (_ Value, ok bool) {
 	canBeCopied := isByteSlice(mention.X.Type()) || isString(mention.X.Type())
 	if mention.IsAddr || v.isFieldName(mention) || !canBeCopied {
 		return Value{}, false
 	}
 	value, ok := v.span(mention.Expr)
-	source, isTarget := v.sourceOf(mention.Expr)
+	source, isTarget := v.assignedValue(mention.Expr)
 	if !ok || !isTarget {
 		return value, ok
 	}
 	// In line, err := r.ReadSlice('\n'), no expression is the slice, but another statement can follow.
 	statement, isAssignment := v.parent(mention.Expr).(*ast.AssignStmt)
 	_, isVariable := mention.Expr.(*ast.Ident)
-	if source != nil || !isAssignment || !isVariable || v.statementsAround(statement) == nil {
+	if source != nil || !isAssignment || !isVariable || v.enclosingStatements(statement) == nil {
 		return Value{}, false
 	}
 	whole, ok := v.span(statement)
@@ -117,8 +118,9 @@ func (v *version) valueAt(mention *ssa.DebugRef) (_ Value, ok bool) {
 	return value, ok
 }
 
-// sourceOf reports whether an expression is assigned to. source is what it gets, if that is one expression.
-func (v *version) sourceOf(e ast.Expr) (source ast.Expr, isTarget bool) {
+// assignedValue returns the expression that is assigned to e, or nil if e has no single one. isTarget reports
+// whether e is assigned to at all.
+func (v *version) assignedValue(e ast.Expr) (source ast.Expr, isTarget bool) {
 	var targets, sources []ast.Expr
 	switch parent := v.parent(e).(type) {
 	case *ast.AssignStmt:
@@ -138,28 +140,30 @@ func (v *version) sourceOf(e ast.Expr) (source ast.Expr, isTarget bool) {
 	return source, i >= 0
 }
 
-// endOfStatement returns the offset after the statement with an instruction, if another can be put there.
+// endOfStatement returns the offset after the statement that contains i, as a slice of one. It returns nil if no
+// other statement can be inserted there.
 func (v *version) endOfStatement(i ssa.Instruction) []int {
 	var statement ast.Node
 	for n := range ast.Preorder(v.node) {
-		if _, isStatement := n.(ast.Stmt); isStatement && contains(n, i.Pos()) && v.statementsAround(n) != nil {
+		if _, isStatement := n.(ast.Stmt); isStatement && contains(n, i.Pos()) && v.enclosingStatements(n) != nil {
 			statement = n
 		}
 	}
-	list := v.statementsAround(statement)
+	list := v.enclosingStatements(statement)
 	switch s := statement.(type) {
 	case nil, *ast.ReturnStmt, *ast.DeferStmt, *ast.GoStmt:
 		return nil
 	case *ast.AssignStmt, *ast.DeclStmt, *ast.SendStmt:
 	case *ast.ExprStmt:
-		if call, ok := s.X.(*ast.CallExpr); ok && call.Lparen != i.Pos() && s == list[len(list)-1] { // it may be panic(f(b))
+		// The statement may be panic(f(b)), which must stay last.
+		if call, ok := s.X.(*ast.CallExpr); ok && call.Lparen != i.Pos() && s == list[len(list)-1] {
 			return nil
 		}
 	case *ast.IfStmt:
 		if s.Else != nil && s == list[len(list)-1] {
 			return nil
 		}
-	default: // the compiler may need it to be the last one
+	default: // it may be a terminating statement, which must stay last
 		if s == list[len(list)-1] {
 			return nil
 		}
@@ -170,7 +174,7 @@ func (v *version) endOfStatement(i ssa.Instruction) []int {
 	return nil
 }
 
-// steps returns the instructions and mentions that bring the bytes of a flow to its sink, the last one first.
+// steps returns the instructions and mentions that bring the bytes of a flow to its sink, roughly in reverse order.
 func (v *version) steps(w flow) (steps []ssa.Instruction) {
 	add := func(i ssa.Instruction) {
 		if !slices.Contains(steps, i) {
@@ -190,9 +194,9 @@ func (v *version) steps(w flow) (steps []ssa.Instruction) {
 				add(definition)
 			}
 			// The bytes may have passed through a variable in memory.
-			for _, holder := range w.graph.of(operand) {
+			for _, holder := range w.graph.pointsTo(operand) {
 				for _, e := range holder.edgesTo(w.bytes()) {
-					if holder.kind == own && w.graph.dominates(e.at, step) {
+					if holder.kind == allocated && w.graph.dominates(e.at, step) {
 						add(e.at)
 					}
 				}
@@ -206,7 +210,7 @@ func (v *version) steps(w flow) (steps []ssa.Instruction) {
 func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 	leadsToBytes := func(p *place) bool {
 		isOnPath := slices.ContainsFunc(w.path, func(e *edge) bool { return e.to == p })
-		isNewHolder := p.kind == own && len(p.edgesTo(w.bytes())) > 0
+		isNewHolder := p.kind == allocated && len(p.edgesTo(w.bytes())) > 0
 		return isOnPath || w.bytes().isWithin(p) || isNewHolder
 	}
 	operands := step.Operands(nil)
@@ -225,7 +229,7 @@ func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 		}
 	}
 	for _, operand := range operands {
-		if v := *operand; v != nil && v.Referrers() != nil && slices.ContainsFunc(w.graph.of(v), leadsToBytes) {
+		if v := *operand; v != nil && v.Referrers() != nil && slices.ContainsFunc(w.graph.pointsTo(v), leadsToBytes) {
 			values = append(values, v)
 		}
 	}
@@ -235,8 +239,8 @@ func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 	return values
 }
 
-// mentionsFor returns the mention of a value that an instruction uses, and those that it goes back to through
-// variables. For the send, these are c, c and b:
+// mentionsFor returns the mention of value that the instruction user reads, followed by the earlier mentions that
+// lead to it through assignments. For the send below, these are c, c and b:
 //
 //	c := b
 //	log(b)
@@ -246,12 +250,12 @@ func (v *version) mentionsFor(g *graph, value ssa.Value, user ssa.Instruction) (
 	for next != nil {
 		current := next
 		chain = append(chain, current)
-		source, isTarget := v.sourceOf(current.Expr)
+		source, isTarget := v.assignedValue(current.Expr)
 		next = g.lastMention(value, current, func(m *ssa.DebugRef) bool {
 			if isTarget {
 				return m.Expr == source
 			}
-			_, assigns := v.sourceOf(m.Expr)
+			_, assigns := v.assignedValue(m.Expr)
 			return assigns && current.Object() != nil && m.Object() == current.Object()
 		})
 	}
@@ -273,7 +277,8 @@ func (g *graph) lastMention(value ssa.Value, before ssa.Instruction, accept func
 	return last
 }
 
-// isFieldName reports whether a mention is the body of f.body, which has a mention of its own.
+// isFieldName reports whether a mention is the name after the dot in a selector such as f.body. The whole selector
+// has a mention of its own.
 func (v *version) isFieldName(mention *ssa.DebugRef) bool {
 	selector, ok := v.parents[mention.Expr].(*ast.SelectorExpr)
 	return ok && selector.Sel == mention.Expr

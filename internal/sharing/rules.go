@@ -6,7 +6,7 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A rule is a reason for which a flow of shared bytes is a finding.
+// A rule is a reason for which a flow of shared bytes is a finding. ruleFor explains each rule.
 type rule int
 
 const (
@@ -22,18 +22,19 @@ type match struct {
 	flow
 	rule rule
 
-	// replacesOwnBytes is set if the base had private bytes where the flow has shared ones. Only then can a run
-	// put a copy there. Anywhere else, a copy would change what the program does.
-	replacesOwnBytes bool
+	// replacesPrivateBytes is set if the base had private bytes where the flow has shared ones. Only then can a
+	// run put a copy there. Anywhere else, a copy would change what the program does.
+	replacesPrivateBytes bool
 }
 
-// A hazardousFact is a fact together with what ends the life of its bytes.
+// A hazardousFact is a fact together with what invalidates its bytes.
 type hazardousFact struct {
 	fact
 	danger danger
 }
 
-// applyRules finds the matches in the edited functions of one package. removed are those that it has lost.
+// applyRules finds the matches in the edited functions of one package. removed holds the functions that the change
+// has removed from that package.
 func applyRules(comparisons []*comparison, removed []*version) {
 	replaced := slices.Clone(removed)
 	for _, x := range comparisons {
@@ -42,19 +43,19 @@ func applyRules(comparisons []*comparison, removed []*version) {
 	// Code moves between functions, so a hazard is old if any function that the change replaces had it.
 	isOld := make(map[hazardousFact]bool)
 	for _, v := range replaced {
-		v.read()
+		v.computeFlows()
 		for _, w := range v.flows {
 			isOld[hazardousFact{w.fact, w.danger}] = true
 		}
 	}
 	for _, x := range comparisons {
-		x.after.read()
+		x.after.computeFlows()
 		for _, w := range x.after.flows {
 			switch r := x.ruleFor(w, isOld); r {
 			case copyRule, ownRule:
 				x.matches = append(x.matches, match{w, r, true})
 			case hazardRule, contractRule: // the copy may remain on another path
-				x.matches = append(x.matches, match{w, r, x.wasCopied(w) && x.before.tally[fact{private, w.roughly().sink}] > 0})
+				x.matches = append(x.matches, match{w, r, x.wasCopied(w) && x.before.tally[fact{private, w.coarseFact().sink}] > 0})
 			}
 		}
 	}
@@ -66,34 +67,35 @@ func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
 	//
 	//	cache[key] = p             cache[key] = p
 	//	return bytes.Clone(p)  =>  return p
-	if w.hasOtherHolder && x.fell(fact{private, aCopy}) && x.rose(fact{severalHolders, w.sink}) {
+	if w.hasOtherHolder && x.countFell(fact{private, aCopy}) && x.countRose(fact{severalHolders, w.sink}) {
 		return copyRule
 	}
 	if w.origin == private || w.kind() == copied {
 		return noRule
 	}
 	before := x.before.tally
-	// Every copy writes private bytes, so their count says nothing about a write. The base may also have written
-	// these bytes: a parameter as often, or a field that is scratch space.
-	if w.kind() == written && before[w.fact] > 0 && (!x.rose(w.fact) || !w.graph.isInput(w.bytes())) {
+	// Every copy writes private bytes, so the count of those says nothing about a write. A write is no finding if
+	// the base wrote the same bytes at least as often. For bytes other than a parameter, such as a field that is
+	// scratch space, one write in the base is enough.
+	if w.kind() == written && before[w.fact] > 0 && (!x.countRose(w.fact) || !w.graph.isPlainParameter(w.bytes())) {
 		return noRule
 	}
-	isNew := x.rose(w.fact) && x.rose(w.roughly())
-	lostOwn := x.fell(fact{private, w.sink})
-	hadOnlyOwn := before[fact{private, w.sink}] > 0 && before[fact{anyShared, w.sink}] == 0
+	isNew := x.countRose(w.fact) && x.countRose(w.coarseFact())
+	lostPrivate := x.countFell(fact{private, w.sink})
+	hadOnlyPrivate := before[fact{private, w.sink}] > 0 && before[fact{anyShared, w.sink}] == 0
 
 	switch {
 	// The bytes are copied less often, and either this flow is new or its sink gets private bytes less often:
 	//
 	//	q.frames = append(q.frames, bytes.Clone(frame))  =>  q.frames = append(q.frames, frame)
-	case x.fell(fact{w.origin, aCopy}) && (isNew || lostOwn):
+	case x.countFell(fact{w.origin, aCopy}) && (isNew || lostPrivate):
 		return copyRule
 
-	// The flow is new, and its sink has lost private bytes or had no others:
+		// The flow is new, and its sink gets private bytes less often, or had only private bytes in the base:
 	//
 	//	b := make([]byte, n)  =>  b := r.scratch[:n]
 	//	out <- b                  out <- b
-	case isNew && (lostOwn || hadOnlyOwn) && !w.onlyFills():
+	case isNew && (lostPrivate || hadOnlyPrivate) && !w.onlyFills():
 		return ownRule
 
 	// The bytes also go back to a pool, are filled again or are only lent. This covers new code:
@@ -107,22 +109,22 @@ func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
 	// An existing function keeps, returns or changes one of its parameters for the first time:
 	//
 	//	return len(line) + 1  =>  return len(append(line, '\n'))
-	case isNew && before[w.roughly()] == 0 && w.kind() != argument && x.isOldParameter(w):
+	case isNew && before[w.coarseFact()] == 0 && w.kind() != argument && x.isOldParameter(w):
 		return contractRule
 	}
 	return noRule
 }
 
-func (x *comparison) rose(f fact) bool { return x.after.tally[f] > x.before.tally[f] }
+func (x *comparison) countRose(f fact) bool { return x.after.tally[f] > x.before.tally[f] }
 
-func (x *comparison) fell(f fact) bool { return x.after.tally[f] < x.before.tally[f] }
+func (x *comparison) countFell(f fact) bool { return x.after.tally[f] < x.before.tally[f] }
 
 // onlyFills reports whether a function fills a buffer, or returns one that it was given to fill:
 //
 //	func Encode(dst []byte) []byte { return append(dst, 1) }
 func (w flow) onlyFills() bool {
 	isFilled := slices.ContainsFunc(w.graph.marked(written), func(e *edge) bool { return e.to == w.bytes() })
-	returnsInput := w.kind() == result && w.graph.isInput(w.bytes())
+	returnsInput := w.kind() == result && w.graph.isPlainParameter(w.bytes())
 	return w.kind() == written || (returnsInput && isFilled)
 }
 
@@ -136,29 +138,30 @@ func (w flow) isInsideCallee() bool {
 		return false
 	}
 	return !slices.ContainsFunc(w.graph.mentions(), func(m *ssa.DebugRef) bool {
-		return slices.Contains(w.graph.of(m.X), w.bytes())
+		return slices.Contains(w.graph.pointsTo(m.X), w.bytes())
 	})
 }
 
 // isOldParameter reports whether the bytes of a flow are a parameter that the function has on both sides.
 func (x *comparison) isOldParameter(w flow) bool {
 	code, bytes := w.graph.code, w.bytes()
-	if x.Before == nil || code != x.after.code[0] || !bytes.isBytes || !w.graph.isInput(bytes) {
+	if x.Before == nil || code != x.after.code[0] || !bytes.isBytes || !w.graph.isPlainParameter(bytes) {
 		return false
 	}
-	is := code.Params[bytes.index]
-	return slices.ContainsFunc(x.before.code[0].Params, func(was *ssa.Parameter) bool {
-		return was.Name() == is.Name() && typeName(was) == typeName(is)
+	param := code.Params[bytes.index]
+	return slices.ContainsFunc(x.before.code[0].Params, func(old *ssa.Parameter) bool {
+		return old.Name() == param.Name() && typeName(old) == typeName(param)
 	})
 }
 
-// A tally has how often each fact occurs in one version of a function. It also counts coarser facts.
+// A tally counts how often each fact occurs in one version of a function. It also counts coarser facts.
 type tally map[fact]int
 
+// These origins and this sink occur only in the coarser facts of a tally.
 const (
-	anyShared      = "any but its own"      // an origin
-	severalHolders = "its own, held twice"  // an origin
-	aCopyOfMine    = "a copy that it makes" // a sink: aCopy, unless an edited callee or a literal makes it
+	anyShared      = "any but its own"      // the origin for all bytes that are not private
+	severalHolders = "its own, held twice"  // the origin for private bytes with hasOtherHolder
+	anOwnCopy      = "a copy that it makes" // the sink aCopy, unless an edited callee or a literal makes the copy
 )
 
 func tallyOf(flows []flow) tally {
@@ -168,7 +171,7 @@ func tallyOf(flows []flow) tally {
 	}
 	t, seen := make(tally), make(map[occurrence]bool)
 	for _, w := range flows {
-		facts := []fact{w.fact, w.roughly()}
+		facts := []fact{w.fact, w.coarseFact()}
 		if w.origin != private {
 			facts = append(facts, fact{anyShared, w.sink})
 		}
@@ -182,8 +185,8 @@ func tallyOf(flows []flow) tally {
 			for holder := w.bytes().parent; holder != nil; holder = holder.parent {
 				facts = append(facts, fact{w.graph.originOf(holder), aCopy})
 			}
-			if !w.graph.program.isSearchedItself(w.at()) {
-				facts = append(facts, fact{w.origin, aCopyOfMine})
+			if !w.graph.program.runsEditedFunction(w.at()) {
+				facts = append(facts, fact{w.origin, anOwnCopy})
 			}
 		}
 		for _, f := range facts {
@@ -196,9 +199,9 @@ func tallyOf(flows []flow) tally {
 	return t
 }
 
-// roughly returns the fact of a flow without the details of its sink. Bytes that merely go to another field,
+// coarseFact returns the fact of a flow without the details of its sink. Bytes that merely go to another field,
 // or to a channel in place of a result, are not newly shared.
-func (w flow) roughly() fact {
+func (w flow) coarseFact() fact {
 	switch {
 	case w.kind().isAction():
 		return w.fact
@@ -208,8 +211,9 @@ func (w flow) roughly() fact {
 	return fact{w.origin, "beyond the call"}
 }
 
-// codeOf returns the function whose summary an instruction applies, or nil.
-func codeOf(i ssa.Instruction) (code *ssa.Function) {
+// functionRunBy returns the function that an instruction calls statically or makes a closure of, or nil. For an
+// instance of a generic function, it returns the generic function.
+func functionRunBy(i ssa.Instruction) (code *ssa.Function) {
 	switch i := i.(type) {
 	case *ssa.MakeClosure:
 		code = i.Fn.(*ssa.Function)
@@ -222,17 +226,17 @@ func codeOf(i ssa.Instruction) (code *ssa.Function) {
 	return code
 }
 
-// isSearchedItself reports whether an instruction runs an edited function, or a literal in one.
-func (p *program) isSearchedItself(i ssa.Instruction) bool { return p.isEdited[codeOf(i)] }
+// runsEditedFunction reports whether an instruction runs an edited function, or a literal in one.
+func (p *program) runsEditedFunction(i ssa.Instruction) bool { return p.isEdited[functionRunBy(i)] }
 
-// repeatsCallee reports whether a match only passes on what a callee has a match for:
+// repeatsCallee reports whether a match only reports again what a match in a callee reports:
 //
 //	func body(b []byte) []byte { return b[4:] } // the copy was here
 //	func Parse(b []byte) []byte { return body(b) }
 func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
-	hasLostOwnCopy := x.fell(fact{m.origin, aCopyOfMine})
+	hasLostOwnCopy := x.countFell(fact{m.origin, anOwnCopy})
 	for _, step := range x.after.steps(m.flow) {
-		callee := codeOf(step)
+		callee := functionRunBy(step)
 		if callee == nil || callee == m.graph.code {
 			continue
 		}
@@ -241,15 +245,16 @@ func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
 		}
 		isCallInCallee := m.kind() == argument && m.at() == step
 		for _, other := range all {
-			for _, theirs := range other.matches {
-				// A run can clear the match of a call, so that one stands for no other sink, such as this goroutine:
+			for _, calleeMatch := range other.matches {
+				// A run can clear a match whose sink is a call, so such a match must not replace one with another
+				// sink, such as this goroutine:
 				//
 				//	go func() { handle(p) }()
-				if theirs.kind() == argument && !isCallInCallee {
+				if calleeMatch.kind() == argument && !isCallInCallee {
 					continue
 				}
 				// The caller's match stays if it is the only one that a run can watch.
-				if theirs.graph.code == callee && (theirs.replacesOwnBytes || !m.replacesOwnBytes) {
+				if calleeMatch.graph.code == callee && (calleeMatch.replacesPrivateBytes || !m.replacesPrivateBytes) {
 					return true
 				}
 			}

@@ -12,36 +12,36 @@ import (
 // A Finding is a line of the working tree at which a change may share bytes that the base did not.
 type Finding struct {
 	Function *change.Function
-	Line     int    // in its file, whatever //line directives say
+	Line     int    // in the function's file, ignoring //line directives
 	Origin   string // whose bytes they are, such as r.buffer; it is "" if the source does not show any
 	Review   Review
 
 	Question  string // what a reviewer has to decide
-	HasHazard bool   // the source also shows what ends the life of the bytes
+	HasHazard bool   // the source also shows what invalidates the bytes
 
 	IsUnsearched bool // the finding only says that the function could not be searched
 
-	// Values are where a copy can be put back. There are none unless the base had bytes of its own there, so
-	// any use of a value after its end is new.
+	// Values are the expressions at which a copy can be put back. There are none unless the base had bytes of its
+	// own there, so any use of such a value after it has become invalid is new.
 	Values  []Value
-	IsReuse bool // the base had a buffer of its own, and no copy
+	IsReuse bool // the base had a buffer of its own there, rather than a copy
 
-	// CallEnds are the offsets that follow the statements with the calls, if Review is [UnlessOnlyRead]. The
-	// end of the function stands for any that is missing.
+	// CallEnds is set if Review is [UnlessOnlyRead]. It holds the offset after each statement that passes the bytes
+	// to a call. If a call has no such offset, the end of the function is used in its place.
 	CallEnds []int
 
-	clause string // see Clause
-	ending ending
+	clause       string // see Clause
+	invalidation invalidation
 }
 
 // A Review says when a finding needs a reviewer, if no run has shown a use of invalid bytes.
 type Review int
 
 const (
-	// Always is for sharing that the source shows. No run can show that it is harmless.
+	// Always is for sharing that the source shows. No run can show that such sharing is harmless.
 	Always Review = iota
-	// UnlessOnlyRead is for bytes that merely go to a call that cannot be followed. A run clears it if they
-	// were only read, before that call returned.
+	// UnlessOnlyRead is for bytes that merely go to a call that cannot be followed. A run clears the finding if
+	// the bytes were only read, and only before that call returned.
 	UnlessOnlyRead
 	// IfKeptOrWritten is for a removed copy of shared bytes that go nowhere according to the source.
 	IfKeptOrWritten
@@ -54,7 +54,7 @@ type Value struct {
 	Start, End int
 
 	// If AssignedAt is not 0, the expression is a variable that gets one of several results of a call,
-	// and this is the end of that statement.
+	// and AssignedAt is the offset of the end of that statement.
 	AssignedAt int
 }
 
@@ -62,13 +62,13 @@ func (v Value) contains(other Value) bool { return v.Start <= other.Start && oth
 
 func (v Value) overlaps(other Value) bool { return v.Start < other.End && other.Start < v.End }
 
-// Traces has lines of the base's edited functions through which the traces show less work than before.
+// Traces lists the lines of the base's edited functions at which the traces show less work after the change.
 type Traces struct{ FewerCopies, FewerDecodes []change.Line }
 
 // A Result is what [Search] has found.
 type Result struct {
 	Findings           []Finding // ordered by package and position
-	Tokens, BaseTokens Tokens
+	Tokens, BaseTokens Tokens    // for the working tree and for the base
 }
 
 // Search reads both sides of a change. A changed function that cannot be searched gets a finding that says so.
@@ -107,7 +107,7 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 	for _, changed := range p.change.Packages {
 		comparisons, unsearched := p.comparisonsOf(ctx, changed)
 		for _, x := range comparisons {
-			x.takeTraces(traces)
+			x.applyTraces(traces)
 		}
 		packages = append(packages, comparisons)
 		findings = append(findings, unsearched...)
@@ -116,7 +116,7 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 		if ctx.Err() != nil {
 			return nil, nil
 		}
-		applyRules(comparisons, p.removedFrom(ctx, p.change.Packages[i], comparisons))
+		applyRules(comparisons, p.removedFunctions(ctx, p.change.Packages[i], comparisons))
 	}
 	all = slices.Concat(packages...)
 	for _, x := range all {
@@ -124,7 +124,7 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 		x.addFindings(all)
 		x.addWatches()
 	}
-	addTraced(all)
+	addTraceFindings(all)
 	for _, x := range all {
 		findings = append(findings, x.findings...)
 	}
@@ -138,7 +138,7 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 	return findings, all
 }
 
-// A comparison is the search in one edited function.
+// A comparison holds both versions of one edited function, and what the search has found in it.
 type comparison struct {
 	*change.Edit
 	before, after *version // before has no code if the function is new
@@ -149,21 +149,21 @@ type comparison struct {
 	findings []Finding
 }
 
-// comparisonsOf loads the edited functions of a package. If some cannot be built, it returns one finding for them.
+// comparisonsOf loads the edited functions of a package. If some cannot be built, it returns one finding for them all.
 func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (comparisons []*comparison, unsearched []Finding) {
 	var failed []*change.Function
-	var why error
+	var firstErr error
 	for _, e := range changed.Edits() {
 		after, err := p.versionOf(ctx, p.change.Head, e.After)
 		before, baseErr := p.versionOf(ctx, p.change.Base, e.Before)
-		if e.Before == nil && changed.Former.Unparsed != nil { // it may be in that file
+		if e.Before == nil && changed.Former.Unparsed != nil { // the base's version may be in a file that did not parse
 			baseErr = changed.Former.Unparsed
 		}
 		if err == nil && baseErr != nil {
 			err = fmt.Errorf("in the base, %w", baseErr)
 		}
 		if err != nil {
-			failed, why = append(failed, e.After), cmp.Or(why, err)
+			failed, firstErr = append(failed, e.After), cmp.Or(firstErr, err)
 			continue
 		}
 		for _, code := range slices.Concat(before.code, after.code) {
@@ -172,13 +172,13 @@ func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (c
 		comparisons = append(comparisons, &comparison{Edit: e, before: before, after: after})
 	}
 	if len(failed) > 0 {
-		unsearched = append(unsearched, unsearchedFinding(failed, why))
+		unsearched = append(unsearched, unsearchedFinding(failed, firstErr))
 	}
 	return comparisons, unsearched
 }
 
-// removedFrom returns the functions that a package has lost, as far as they can be built.
-func (p *program) removedFrom(ctx context.Context, changed *change.Package, comparisons []*comparison) (removed []*version) {
+// removedFunctions returns the functions that a package has lost, as far as they can be built.
+func (p *program) removedFunctions(ctx context.Context, changed *change.Package, comparisons []*comparison) (removed []*version) {
 	if len(comparisons) == 0 {
 		return nil
 	}
@@ -193,15 +193,15 @@ func (p *program) removedFrom(ctx context.Context, changed *change.Package, comp
 	return removed
 }
 
-// unsearchedChange returns a finding for each package with changed functions.
-func unsearchedChange(c *change.Change, why error) (findings []Finding) {
+// unsearchedChange returns, for each package with changed functions, a finding that says they were not searched.
+func unsearchedChange(c *change.Change, err error) (findings []Finding) {
 	for _, changed := range c.Packages {
 		var functions []*change.Function
 		for _, e := range changed.Edits() {
 			functions = append(functions, e.After)
 		}
 		if len(functions) > 0 {
-			findings = append(findings, unsearchedFinding(functions, why))
+			findings = append(findings, unsearchedFinding(functions, err))
 		}
 	}
 	return findings
@@ -209,22 +209,22 @@ func unsearchedChange(c *change.Change, why error) (findings []Finding) {
 
 // addFindings turns the matches of the rules into one finding for each line.
 func (x *comparison) addFindings(all []*comparison) {
-	// The match that says most comes first, and gives the finding its words.
+	// The most informative match comes first, and supplies the text of the finding.
 	matches := slices.Clone(x.matches)
-	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.weight(), a.weight()) })
+	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.priority(), a.priority()) })
 	for _, m := range matches {
 		// Facts are only counted, so an old flow matches too if a new one has the same fact. So does the old
 		// holder of bytes that get a second one.
-		isNewOne := func(other match) bool {
-			isOtherHolder := m.hasOtherHolder && m.isHeldWith(other.flow)
+		isNewCounterpart := func(other match) bool {
+			isOtherHolder := m.hasOtherHolder && m.sharesBytesWith(other.flow)
 			return (other.fact == m.fact || isOtherHolder) && x.isOnNewLine(other.flow)
 		}
-		isOldFlow := !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewOne)
+		isOldFlow := !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewCounterpart)
 		if isOldFlow || x.repeatsCallee(m, all) {
 			continue
 		}
 		found := x.findingOf(m)
-		i := slices.IndexFunc(x.findings, func(other Finding) bool { return other.Line == found.Line || other.watchesAny(found.Values) })
+		i := slices.IndexFunc(x.findings, func(other Finding) bool { return other.Line == found.Line || other.overlapsAny(found.Values) })
 		if i < 0 {
 			x.findings = append(x.findings, found)
 			continue
@@ -236,11 +236,12 @@ func (x *comparison) addFindings(all []*comparison) {
 	}
 }
 
-func (f *Finding) watchesAny(values []Value) bool {
+func (f *Finding) overlapsAny(values []Value) bool {
 	return slices.ContainsFunc(values, func(v Value) bool { return slices.ContainsFunc(f.Values, v.overlaps) })
 }
 
-// addValues keeps the inner one of two nested values. In append(b, x), the copy of b makes the result private too.
+// addValues adds values to f, and keeps only the inner one of two nested values. In append(b, x), a copy of b
+// makes the result private too.
 func (f *Finding) addValues(values []Value, isReuse bool) {
 	if len(f.Values) == 0 {
 		f.IsReuse = isReuse

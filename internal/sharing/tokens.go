@@ -6,12 +6,12 @@ import (
 	"go/types"
 )
 
-// Tokens has by file the calls of the method Bytes of a bufio.Scanner. Only types can tell them from other
-// calls, and package alias has none.
+// Tokens lists, by file name, the calls of the method Bytes of a bufio.Scanner. Telling them from other calls
+// takes type information, which package alias does not have.
 type Tokens map[string][]Value
 
-// addTokens adds the calls in the packages that have been searched. Either both sides of a package have their
-// calls listed or the working tree has none, so that an old fault has the same line on both.
+// addTokens lists the calls of Scanner.Bytes in the packages that have been searched. If a package has any in the
+// working tree, those of its base are listed too, so that an old fault is reported at the same line on both sides.
 func (p *program) addTokens(ctx context.Context, r *Result) {
 	r.Tokens, r.BaseTokens = make(Tokens), make(Tokens)
 	for _, changed := range p.change.Packages {
@@ -22,7 +22,7 @@ func (p *program) addTokens(ctx context.Context, r *Result) {
 	}
 }
 
-// listTokens reports whether a unit, which may be nil, has any call.
+// listTokens adds the calls of Scanner.Bytes in u, which may be nil, and reports whether there are any.
 func (p *program) listTokens(u *unit, into Tokens) (found bool) {
 	if u == nil || u.info == nil {
 		return false

@@ -6,13 +6,13 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file asks about the work that the traces show to be gone, where the source does not show what took its place.
+// This file adds findings for work that is gone according to the traces, if the source does not show what replaced it.
 
-// takeTraces keeps the traced lines of the function. On one that is gone and copied, a call that cannot be
-// followed counts as a copy, so that the rules apply to it:
+// applyTraces keeps the lines of traces that are in the base's function. If a line with fewer copies is gone, a
+// call on it that cannot be followed counts as a copy, so that the rules apply to that call:
 //
 //	return store.Detach(b)  =>  return b
-func (x *comparison) takeTraces(traces Traces) {
+func (x *comparison) applyTraces(traces Traces) {
 	if x.Before == nil {
 		return
 	}
@@ -44,8 +44,8 @@ func (v *version) callsAt(line int) (found []ssa.CallInstruction) {
 	return found
 }
 
-// addTraced adds the findings that only the traces give.
-func addTraced(all []*comparison) {
+// addTraceFindings adds the findings for which only the traces give a reason.
+func addTraceFindings(all []*comparison) {
 	const (
 		clause   = "copies less according to the traces, through a call that the source does not explain"
 		question = "Who else holds the bytes that it now uses, and does anyone reuse them?"
@@ -53,42 +53,42 @@ func addTraced(all []*comparison) {
 	isExplained := false
 	for _, x := range all {
 		x.addFewerDecodes()
-		for _, old := range x.fewerCopies {
-			if _, _, isGone := x.Replacement(old); isGone && !x.asks() && x.hidesCopy(old) {
-				x.addQuestion(old, clause, question)
+		for _, baseLine := range x.fewerCopies {
+			if _, _, isGone := x.Replacement(baseLine); isGone && !x.needsReview() && x.isUnexplained(baseLine) {
+				x.addQuestion(baseLine, clause, question)
 			}
 		}
 		hasLostCopy := len(x.fewerCopies) > 0 && x.after.countCopies() < x.before.countCopies()
-		isExplained = isExplained || x.asks() || hasLostCopy
+		isExplained = isExplained || x.needsReview() || hasLostCopy
 	}
 	if isExplained {
 		return
 	}
-	// An unchanged line probably only leads to the cause, so one counts only if nothing else was found.
+	// An unchanged line probably only leads to the cause, so it gets a finding only if nothing else was found.
 	for _, x := range all {
-		if i := slices.IndexFunc(x.fewerCopies, x.hidesCopy); i >= 0 {
+		if i := slices.IndexFunc(x.fewerCopies, x.isUnexplained); i >= 0 {
 			x.addQuestion(x.fewerCopies[i], clause, question)
 			return
 		}
 	}
 }
 
-// asks reports whether a function has a finding that needs a review unless a run clears it.
-func (x *comparison) asks() bool {
+// needsReview reports whether a function has a finding that needs a review unless a run clears it.
+func (x *comparison) needsReview() bool {
 	return slices.ContainsFunc(x.findings, func(f Finding) bool { return f.Review <= UnlessOnlyRead })
 }
 
-// hidesCopy reports whether the source cannot tell why a line of the base copies less.
-func (x *comparison) hidesCopy(old int) bool {
+// isUnexplained reports whether the source fails to show why a line of the base copies less.
+func (x *comparison) isUnexplained(baseLine int) bool {
 	p := x.before.program
-	for _, call := range x.before.callsAt(old) {
-		callee := p.follow(call.Common())
+	for _, call := range x.before.callsAt(baseLine) {
+		callee := p.calleeSummary(call.Common())
 		switch {
-		case p.isSearchedItself(call), x.onlyLostCopyBeside(call):
+		case p.runsEditedFunction(call), x.onlyLostAdjacentCopy(call):
 		case callee == nil:
 			return true
 		case slices.ContainsFunc(callee.edges, func(e *edge) bool { return e.from.kind == argument }):
-			return true // it hands the bytes to a call that cannot be followed
+			return true // the callee hands the bytes to a call that cannot be followed
 		case x.after.countCopies() >= x.before.countCopies() && x.before.copiesAt(call):
 			return true // the source still shows the copy, so a condition or an option skips it
 		}
@@ -96,19 +96,20 @@ func (x *comparison) hidesCopy(old int) bool {
 	return false
 }
 
-// onlyLostCopyBeside reports whether a call of the base is still made, and its line has lost another copy:
+// onlyLostAdjacentCopy reports whether a call of the base is still made, and its line has lost another copy:
 //
 //	sum = sha256.Sum256(bytes.Clone(p))  =>  sum = sha256.Sum256(p)
-func (x *comparison) onlyLostCopyBeside(call ssa.CallInstruction) bool {
-	p, old := x.before.program, x.before.lineOf(call)
-	first, end, isGone := x.Replacement(old)
-	isBeside := func(w flow) bool { return w.kind() == copied && w.at() != call && x.before.lineOf(w.at()) == old }
-	if !isGone || x.after.countCopies() >= x.before.countCopies() || !slices.ContainsFunc(x.before.flows, isBeside) {
+func (x *comparison) onlyLostAdjacentCopy(call ssa.CallInstruction) bool {
+	p, baseLine := x.before.program, x.before.lineOf(call)
+	first, end, isGone := x.Replacement(baseLine)
+	isAdjacentCopy := func(w flow) bool { return w.kind() == copied && w.at() != call && x.before.lineOf(w.at()) == baseLine }
+	if !isGone || x.after.countCopies() >= x.before.countCopies() ||
+		!slices.ContainsFunc(x.before.flows, isAdjacentCopy) {
 		return false
 	}
 	for line := first; line < end; line++ {
-		for _, now := range x.after.callsAt(line) {
-			if p.calleeOf(now.Common()).name == p.calleeOf(call.Common()).name {
+		for _, newCall := range x.after.callsAt(line) {
+			if p.calleeOf(newCall.Common()).name == p.calleeOf(call.Common()).name {
 				return true
 			}
 		}
@@ -124,19 +125,19 @@ func (v *version) copiesAt(call ssa.Instruction) bool {
 //
 //	to <- parse(m.Data)  =>  to <- m.Decoded
 func (x *comparison) addFewerDecodes() {
-	for _, old := range x.fewerDecodes {
-		first, end, isGone := x.Replacement(old)
+	for _, baseLine := range x.fewerDecodes {
+		first, end, isGone := x.Replacement(baseLine)
 		covers := func(f Finding) bool { return f.Review == Always && (!isGone || (first <= f.Line && f.Line <= end)) }
 		if !slices.ContainsFunc(x.findings, covers) {
-			x.addQuestion(old, "no longer decodes a message of its own", "Who else holds the one that it now uses, and does anyone modify it?")
+			x.addQuestion(baseLine, "no longer decodes a message of its own", "Who else holds the one that it now uses, and does anyone modify it?")
 			return
 		}
 	}
 }
 
 // addQuestion adds a finding at the edit that is nearest to a line of the base.
-func (x *comparison) addQuestion(old int, clause, question string) {
-	line, _, isGone := x.Replacement(old)
+func (x *comparison) addQuestion(baseLine int, clause, question string) {
+	line, _, isGone := x.Replacement(baseLine)
 	if isGone {
 		line = x.CodeFrom(line)
 	} else {

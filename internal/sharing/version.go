@@ -21,19 +21,19 @@ import (
 type version struct {
 	program  *program
 	unit     *unit
-	function *change.Function // nil if this side lacks it
+	function *change.Function // nil if this side does not have the function
 
-	node    ast.Node              // its declaration, in the syntax that the builder has
-	parents map[ast.Node]ast.Node // within node
+	node    ast.Node              // the function's declaration, in the syntax tree that the builder uses
+	parents map[ast.Node]ast.Node // the parent of each node within node
 	code    []*ssa.Function       // the function, and all literals in it
 
-	// These are set by read.
-	graphs []*graph // one for each of code
+	// These fields are set by computeFlows.
+	graphs []*graph // graphs[i] belongs to code[i]
 	flows  []flow
 	tally  tally
 }
 
-// versionOf builds a function of one side. For nil, it returns a version without code.
+// versionOf builds the function f of one side. If f is nil, it returns a version without code.
 func (p *program) versionOf(ctx context.Context, t *gotree.Tree, f *change.Function) (*version, error) {
 	v := &version{program: p, function: f, parents: make(map[ast.Node]ast.Node)}
 	if f == nil {
@@ -47,8 +47,8 @@ func (p *program) versionOf(ctx context.Context, t *gotree.Tree, f *change.Funct
 	v.node = v.findDeclaration()
 	switch node := v.node.(type) {
 	case *ast.FuncDecl:
-		if why := p.omitted[node.Name.Pos()]; why != nil {
-			return nil, why
+		if err := p.omitted[node.Name.Pos()]; err != nil {
+			return nil, err
 		}
 		if object, ok := v.unit.info.Defs[node.Name].(*types.Func); ok {
 			v.addCode(p.ssa.FuncValue(object))
@@ -103,8 +103,8 @@ func (v *version) addCode(code *ssa.Function) {
 	}
 }
 
-// read computes the flows.
-func (v *version) read() {
+// computeFlows sets graphs, flows and tally.
+func (v *version) computeFlows() {
 	v.program.current = v.unit
 	for _, code := range v.code {
 		g := v.program.graphOf(code)
@@ -163,7 +163,7 @@ func (v *version) span(n ast.Node) (_ Value, ok bool) {
 	return Value{}, false
 }
 
-// parent returns the node around another, apart from parentheses.
+// parent returns the parent of n, skipping parentheses.
 func (v *version) parent(n ast.Node) ast.Node {
 	for {
 		n = v.parents[n]
@@ -173,8 +173,8 @@ func (v *version) parent(n ast.Node) ast.Node {
 	}
 }
 
-// statementsAround returns the list of statements that has a node, or nil if the node is in no such list.
-func (v *version) statementsAround(n ast.Node) []ast.Stmt {
+// enclosingStatements returns the list of statements of which n is an element, or nil if n is in no such list.
+func (v *version) enclosingStatements(n ast.Node) []ast.Stmt {
 	switch n.(type) {
 	case *ast.CaseClause, *ast.CommClause:
 		return nil

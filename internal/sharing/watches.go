@@ -9,8 +9,9 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file tells a run where to look when a copy is gone and no rule applies. That is usually harmless, so it
-// asks no question by itself. But the source does not show every refill, and a callee may break a convention:
+// This file tells a run (of package alias) which expressions to watch when a copy is gone and no rule applies. That is
+// usually harmless, so it needs no review by itself. But the source does not show every refill, and a callee may
+// break a convention:
 //
 //	old := bytes.Clone(row())  =>  old := row()
 //	store("b")                     store("b")
@@ -21,8 +22,8 @@ func (x *comparison) addWatches() {
 	if x.after.countCopies() >= x.before.countCopies() {
 		return
 	}
-	for _, old := range x.before.graphs {
-		for _, e := range x.before.ownCopies(old) {
+	for _, baseGraph := range x.before.graphs {
+		for _, e := range x.before.ownCopies(baseGraph) {
 			line := x.before.lineOf(e.at)
 			if line == 0 {
 				continue
@@ -31,26 +32,27 @@ func (x *comparison) addWatches() {
 			if !isGone {
 				continue
 			}
-			name, origin := x.before.nameOf(old, e.to), old.originOf(e.to)
+			name, origin := x.before.nameOf(baseGraph, e.to), baseGraph.originOf(e.to)
 			for _, g := range x.after.graphs {
 				x.watchLines(g, first, end, func(p *place) bool {
 					if origin != private {
 						return g.originOf(p) == origin
 					}
-					return p.kind == own && x.after.nameOf(g, p) == name
+					return p.kind == allocated && x.after.nameOf(g, p) == name
 				})
 			}
 		}
 	}
 }
 
-// watchLines watches the outermost expressions that are the source of a removed copy, on the lines from first
-// up to end. If there are no such lines, because the copy was only deleted, it takes the next line that has one.
+// watchLines watches the outermost expressions that refer to the source of a removed copy, on the lines in
+// [first, end). If that range is empty, because the copy was only deleted, it uses the next line with such an
+// expression.
 func (x *comparison) watchLines(g *graph, first, end int, isSource func(*place) bool) {
-	mentions := x.after.mentionsOf(g, first, isSource)
+	mentions := x.after.copyableMentions(g, first, isSource)
 	if first == end {
 		mentions = slices.DeleteFunc(mentions, func(m *ssa.DebugRef) bool {
-			return !x.IsNew(x.after.lineOf(m)) && !x.before.hadOwnBytesIn(m.Expr)
+			return !x.IsNew(x.after.lineOf(m)) && !x.before.hasNewBytesIn(m.Expr)
 		})
 		if len(mentions) > 0 {
 			end = x.after.lineOf(mentions[0]) + 1
@@ -63,13 +65,13 @@ func (x *comparison) watchLines(g *graph, first, end int, isSource func(*place) 
 	}
 }
 
-// hadOwnBytesIn reports whether a version has an expression like e that refers to new memory, as b does after
-// b = bytes.Clone(b).
-func (v *version) hadOwnBytesIn(e ast.Expr) bool {
+// hasNewBytesIn reports whether v has an expression with the same text as e that refers to newly allocated bytes,
+// as b does after b = bytes.Clone(b).
+func (v *version) hasNewBytesIn(e ast.Expr) bool {
 	for _, g := range v.graphs {
 		for _, m := range g.mentions() {
-			isOwn := slices.ContainsFunc(g.of(m.X), func(p *place) bool { return p.kind == own && p.isBytes })
-			if isOwn && types.ExprString(m.Expr) == types.ExprString(e) {
+			isNewBytes := slices.ContainsFunc(g.pointsTo(m.X), func(p *place) bool { return p.kind == allocated && p.isBytes })
+			if isNewBytes && types.ExprString(m.Expr) == types.ExprString(e) {
 				return true
 			}
 		}
@@ -77,12 +79,12 @@ func (v *version) hadOwnBytesIn(e ast.Expr) bool {
 	return false
 }
 
-// wasSharedBefore reports whether a mention leads to a sink that the base gave the same bytes. A copy there
+// wasSharedBefore reports whether a mention leads to a sink that got the same bytes in the base. A copy there
 // would blame the change for an old fault, or hide a buffer from the call that fills it.
 func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 	for _, w := range x.after.flows {
 		isShared := w.kind() == argument || (!w.kind().isAction() && w.origin != private)
-		if isShared && !x.rose(w.fact) && slices.Contains(x.after.steps(w), ssa.Instruction(mention)) {
+		if isShared && !x.countRose(w.fact) && slices.Contains(x.after.steps(w), ssa.Instruction(mention)) {
 			return true
 		}
 	}
@@ -92,7 +94,7 @@ func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 // ownCopies returns the edges of the copies in a function, without those of the callees that are searched too.
 func (v *version) ownCopies(g *graph) (edges []*edge) {
 	for _, e := range g.marked(copied) {
-		if !v.program.isSearchedItself(e.at) {
+		if !v.program.runsEditedFunction(e.at) {
 			edges = append(edges, e)
 		}
 	}
@@ -110,13 +112,14 @@ func (v *version) countCopies() int {
 	return len(copying)
 }
 
-// mentionsOf returns the mentions of the source of a copy, from some line on, for which a copy can stand.
-func (v *version) mentionsOf(g *graph, from int, isSource func(*place) bool) (found []*ssa.DebugRef) {
+// copyableMentions returns the mentions, from firstLine on, that refer to the source of a removed copy and that a
+// copy can replace. They are sorted by line.
+func (v *version) copyableMentions(g *graph, firstLine int, isSource func(*place) bool) (found []*ssa.DebugRef) {
 	for _, m := range g.mentions() {
-		if v.lineOf(m) < from || !slices.ContainsFunc(g.of(m.X), isSource) {
+		if v.lineOf(m) < firstLine || !slices.ContainsFunc(g.pointsTo(m.X), isSource) {
 			continue
 		}
-		if _, ok := v.valueAt(m); ok && v.isHandedOn(g, m) {
+		if _, ok := v.copyableValue(m); ok && v.canCopyAt(g, m) {
 			found = append(found, m)
 		}
 	}
@@ -124,15 +127,15 @@ func (v *version) mentionsOf(g *graph, from int, isSource func(*place) bool) (fo
 	return found
 }
 
-// isHandedOn reports whether a copy can take the place of a mention. It cannot where the bytes are filled, and
-// it need not where only their length or one element is read.
-func (v *version) isHandedOn(g *graph, mention *ssa.DebugRef) bool {
-	bytes := g.of(mention.X)
+// canCopyAt reports whether a copy should be put back at a mention. A copy would be wrong where the bytes are
+// filled, and is not needed where only their length or one element is read.
+func (v *version) canCopyAt(g *graph, mention *ssa.DebugRef) bool {
+	bytes := g.pointsTo(mention.X)
 	call, isArgument := v.parent(mention.Expr).(*ast.CallExpr)
 	for _, e := range slices.Concat(g.marked(written), g.marked(refilled)) {
 		fillsArgument := isArgument && e.at.Pos() == call.Lparen // copy(b, x)
 		result, _ := e.at.(ssa.Value)
-		fillsResult := result == mention.X && g.isHanded(e.at, e.to) // append(b, x...)
+		fillsResult := result == mention.X && g.hasSliceOperand(e.at, e.to) // append(b, x...)
 		if (fillsArgument || fillsResult) && slices.Contains(bytes, e.to) {
 			return false
 		}
@@ -146,7 +149,7 @@ func (v *version) isHandedOn(g *graph, mention *ssa.DebugRef) bool {
 		}
 		// A call that gets the same bytes twice works in place, as XORKeyStream(b, b) does.
 		for _, other := range g.mentions() {
-			isSame := slices.ContainsFunc(g.of(other.X), func(p *place) bool { return slices.Contains(bytes, p) })
+			isSame := slices.ContainsFunc(g.pointsTo(other.X), func(p *place) bool { return slices.Contains(bytes, p) })
 			if isSame && other.Expr != mention.Expr && v.parent(other.Expr) == call && isBytes(other.X.Type()) {
 				return false
 			}
@@ -155,17 +158,17 @@ func (v *version) isHandedOn(g *graph, mention *ssa.DebugRef) bool {
 	return true
 }
 
-// watch adds a mention to the finding of its line, to one about the same bytes that has no value, or else to
-// a new one.
+// watch adds a mention as a value to the finding of its line, to a finding about the same bytes that has no
+// value, or else to a new finding.
 func (x *comparison) watch(g *graph, mention *ssa.DebugRef, isSource func(*place) bool) {
-	bytes, line := g.of(mention.X)[slices.IndexFunc(g.of(mention.X), isSource)], x.after.lineOf(mention)
-	value, _ := x.after.valueAt(mention)
+	bytes, line := g.pointsTo(mention.X)[slices.IndexFunc(g.pointsTo(mention.X), isSource)], x.after.lineOf(mention)
+	value, _ := x.after.copyableValue(mention)
 	values, origin := []Value{value}, x.after.nameOf(g, bytes)
-	if slices.ContainsFunc(x.findings, func(f Finding) bool { return f.watchesAny(values) }) {
+	if slices.ContainsFunc(x.findings, func(f Finding) bool { return f.overlapsAny(values) }) {
 		return
 	}
 	review := IfKeptOrWritten
-	if bytes.kind == own || !bytes.isBytes {
+	if bytes.kind == allocated || !bytes.isBytes {
 		review = Never
 	}
 	for i := range x.findings {
@@ -178,7 +181,7 @@ func (x *comparison) watch(g *graph, mention *ssa.DebugRef, isSource func(*place
 			return
 		}
 	}
-	whose, question := x.after.ownerOf(g, bytes)
+	whose, question := x.after.describeOwner(g, bytes)
 	f := Finding{Function: x.After, Line: line, Origin: origin, Review: review, Values: values}
 	f.clause, f.Question = "no longer copies "+whose, question
 	x.findings = append(x.findings, f)
