@@ -33,7 +33,8 @@ func (w flow) sharesBytesWith(other flow) bool {
 	if w.kind().isAction() || other.kind().isAction() || w.fillsBufferFor(other) || other.fillsBufferFor(w) {
 		return false
 	}
-	g, producer := w.graph, w.bytes().root().producer
+	g := w.graph
+	producer := w.bytes().root().producer
 	// The holders are at the first edges in which the two paths differ.
 	for i := range min(len(w.path), len(other.path)) {
 		a, b := w.path[i], other.path[i]
@@ -58,7 +59,8 @@ func (w flow) sharesBytesWith(other flow) bool {
 //	codec.Encode(p)
 //	return p
 func (w flow) fillsBufferFor(other flow) bool {
-	g, producer := w.graph, w.bytes().root().producer
+	g := w.graph
+	producer := w.bytes().root().producer
 	if w.kind() != argument || g.reachesWithout(other.at(), w.at(), producer) {
 		return false
 	}

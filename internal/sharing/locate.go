@@ -14,14 +14,17 @@ import (
 func (x *comparison) findingOf(m match) Finding {
 	steps := x.after.steps(m.flow)
 	f := x.after.describe(m.flow)
-	f.Function, f.Line = x.After, x.findingLine(steps)
+	f.Function = x.After
+	f.Line = x.findingLine(steps)
 	if m.replacesPrivateBytes {
-		f.Values, f.IsReuse = x.valuesToCopy(m, steps), !x.wasCopied(m.flow)
+		f.Values = x.valuesToCopy(m, steps)
+		f.IsReuse = !x.wasCopied(m.flow)
 	}
 	switch {
 	case len(f.Values) == 0:
 	case m.kind() == argument:
-		f.Review, f.CallEnds = UnlessOnlyRead, x.after.endOfStatement(m.at())
+		f.Review = UnlessOnlyRead
+		f.CallEnds = x.after.endOfStatement(m.at())
 	case m.hasOtherHolder:
 		f.addValues(x.valuesOfOtherHolders(m.flow), false)
 	}
@@ -74,7 +77,8 @@ func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 		if !ok {
 			continue
 		}
-		found, isOnNewLine := []Value{value}, x.IsNew(x.after.lineOf(mention))
+		found := []Value{value}
+		isOnNewLine := x.IsNew(x.after.lineOf(mention))
 		switch {
 		case m.kind() == stale: // the copy must be made before the refill
 			if m.graph.dominates(mention, m.cause) {

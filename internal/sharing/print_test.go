@@ -10,7 +10,9 @@ import (
 
 var (
 	ruleNames   = map[rule]string{copyRule: "copyRule", ownRule: "ownRule", hazardRule: "hazardRule", contractRule: "contractRule"}
-	dangerNames = map[danger]string{dangerReleased: "released", dangerRefilled: "refilled", dangerScratch: "scratch", dangerLent: "lent"}
+	dangerNames = map[danger]string{
+		dangerReleased: "released", dangerRefilled: "refilled", dangerScratch: "scratch", dangerLent: "lent",
+	}
 )
 
 // String lists the flows of both sides, with the rule that each has matched. The package comment has an example.

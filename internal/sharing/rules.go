@@ -144,7 +144,8 @@ func (w flow) isInsideCallee() bool {
 
 // isOldParameter reports whether the bytes of a flow are a parameter that the function has on both sides.
 func (x *comparison) isOldParameter(w flow) bool {
-	code, bytes := w.graph.code, w.bytes()
+	code := w.graph.code
+	bytes := w.bytes()
 	if x.Before == nil || code != x.after.code[0] || !bytes.isBytes || !w.graph.isPlainParameter(bytes) {
 		return false
 	}
@@ -169,7 +170,8 @@ func tallyOf(flows []flow) tally {
 		fact
 		at ssa.Instruction
 	}
-	t, seen := make(tally), make(map[occurrence]bool)
+	t := make(tally)
+	seen := make(map[occurrence]bool)
 	for _, w := range flows {
 		facts := []fact{w.fact, w.coarseFact()}
 		if w.origin != private {

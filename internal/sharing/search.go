@@ -163,7 +163,8 @@ func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (c
 			err = fmt.Errorf("in the base, %w", baseErr)
 		}
 		if err != nil {
-			failed, firstErr = append(failed, e.After), cmp.Or(firstErr, err)
+			failed = append(failed, e.After)
+			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
 		for _, code := range slices.Concat(before.code, after.code) {

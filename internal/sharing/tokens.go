@@ -16,7 +16,9 @@ func (p *program) addTokens(ctx context.Context, r *Result) {
 	r.Tokens, r.BaseTokens = make(Tokens), make(Tokens)
 	for _, changed := range p.change.Packages {
 		head := p.loaded[packageID{p.change.Head, changed.ImportPath}]
-		if former := changed.Former.Package; p.listTokens(head, r.Tokens) && former != nil {
+		former := changed.Former.Package
+		hasCalls := p.listTokens(head, r.Tokens)
+		if hasCalls && former != nil {
 			p.listTokens(p.load(ctx, p.change.Base, former.ImportPath), r.BaseTokens)
 		}
 	}

@@ -16,7 +16,8 @@ func (x *comparison) applyTraces(traces Traces) {
 	if x.Before == nil {
 		return
 	}
-	x.fewerCopies, x.fewerDecodes = x.Before.LinesAmong(traces.FewerCopies), x.Before.LinesAmong(traces.FewerDecodes)
+	x.fewerCopies = x.Before.LinesAmong(traces.FewerCopies)
+	x.fewerDecodes = x.Before.LinesAmong(traces.FewerDecodes)
 	for _, line := range x.fewerCopies {
 		if _, _, isGone := x.Replacement(line); isGone {
 			for _, call := range x.before.callsAt(line) {
@@ -100,9 +101,12 @@ func (x *comparison) isUnexplained(baseLine int) bool {
 //
 //	sum = sha256.Sum256(bytes.Clone(p))  =>  sum = sha256.Sum256(p)
 func (x *comparison) onlyLostAdjacentCopy(call ssa.CallInstruction) bool {
-	p, baseLine := x.before.program, x.before.lineOf(call)
+	p := x.before.program
+	baseLine := x.before.lineOf(call)
 	first, end, isGone := x.Replacement(baseLine)
-	isAdjacentCopy := func(w flow) bool { return w.kind() == copied && w.at() != call && x.before.lineOf(w.at()) == baseLine }
+	isAdjacentCopy := func(w flow) bool {
+		return w.kind() == copied && w.at() != call && x.before.lineOf(w.at()) == baseLine
+	}
 	if !isGone || x.after.countCopies() >= x.before.countCopies() ||
 		!slices.ContainsFunc(x.before.flows, isAdjacentCopy) {
 		return false

@@ -150,7 +150,8 @@ func (v *version) offset(at token.Pos) int {
 
 // span returns where a node is in the function's file. It fails for a node that cgo has added.
 func (v *version) span(n ast.Node) (_ Value, ok bool) {
-	span, file := Value{Start: v.offset(n.Pos()), End: v.offset(n.End())}, v.function.File
+	span := Value{Start: v.offset(n.Pos()), End: v.offset(n.End())}
+	file := v.function.File
 	if !v.program.isFromCgo(n.Pos()) {
 		return span, true
 	}

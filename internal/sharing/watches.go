@@ -161,9 +161,11 @@ func (v *version) canCopyAt(g *graph, mention *ssa.DebugRef) bool {
 // watch adds a mention as a value to the finding of its line, to a finding about the same bytes that has no
 // value, or else to a new finding.
 func (x *comparison) watch(g *graph, mention *ssa.DebugRef, isSource func(*place) bool) {
-	bytes, line := g.pointsTo(mention.X)[slices.IndexFunc(g.pointsTo(mention.X), isSource)], x.after.lineOf(mention)
+	bytes := g.pointsTo(mention.X)[slices.IndexFunc(g.pointsTo(mention.X), isSource)]
+	line := x.after.lineOf(mention)
 	value, _ := x.after.copyableValue(mention)
-	values, origin := []Value{value}, x.after.nameOf(g, bytes)
+	values := []Value{value}
+	origin := x.after.nameOf(g, bytes)
 	if slices.ContainsFunc(x.findings, func(f Finding) bool { return f.overlapsAny(values) }) {
 		return
 	}
