@@ -178,7 +178,8 @@ func (v *version) endOfStatement(i ssa.Instruction) []int {
 	return nil
 }
 
-// steps returns the instructions and mentions that bring the bytes of a flow to its sink, roughly in reverse order.
+// steps returns the instructions and mentions that bring the bytes of a flow to its sink. The instructions of the
+// flow's path come first, starting at the bytes. Then follow the earlier steps that supply their operands.
 func (v *version) steps(w flow) (steps []ssa.Instruction) {
 	add := func(i ssa.Instruction) {
 		if !slices.Contains(steps, i) {
