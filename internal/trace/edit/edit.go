@@ -26,9 +26,9 @@ type insertion struct {
 	text   string
 }
 
-// genericMethod is what the parser of a release before Go 1.27 says about a generic method. Its tree
-// of such a method is complete all the same.
-const genericMethod = "method must have no type parameters"
+// genericMethodMessage is the error that the parser reports for a generic method before Go 1.27. The syntax
+// tree of such a method is complete all the same.
+const genericMethodMessage = "method must have no type parameters"
 
 // Parse parses the text of a file. It accepts generic methods whichever release of Go has built this
 // program. Its error is the first other syntax error.
@@ -41,7 +41,7 @@ func Parse(name string, text []byte) (*File, error) {
 		return nil, err
 	}
 	for _, e := range list {
-		if e.Msg != genericMethod {
+		if e.Msg != genericMethodMessage {
 			return nil, e
 		}
 	}
@@ -58,7 +58,7 @@ func (f *File) Line(at token.Pos) int { return f.positions.PositionFor(at, false
 // name it.
 func (f *File) Position(at token.Pos) token.Position { return f.positions.Position(at) }
 
-// Insert puts text before a position. Texts at one position keep the order of the calls.
+// Insert puts text before a position. Several texts at one position appear in the order of the calls of Insert.
 func (f *File) Insert(at token.Pos, text string) {
 	f.insertions = append(f.insertions, insertion{f.Offset(at), text})
 }
@@ -70,11 +70,11 @@ func (f *File) Edited() bool { return len(f.insertions) > 0 }
 func (f *File) Bytes() []byte {
 	slices.SortStableFunc(f.insertions, func(a, b insertion) int { return cmp.Compare(a.offset, b.offset) })
 	var out []byte
-	done := 0
+	copied := 0
 	for _, in := range f.insertions {
-		out = append(out, f.Text[done:in.offset]...)
+		out = append(out, f.Text[copied:in.offset]...)
 		out = append(out, in.text...)
-		done = in.offset
+		copied = in.offset
 	}
-	return append(out, f.Text[done:]...)
+	return append(out, f.Text[copied:]...)
 }

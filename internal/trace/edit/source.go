@@ -2,7 +2,7 @@ package edit
 
 import "embed"
 
-// Source is the code of this package that shapes a rewritten file. It is part of the digest by which
+// Source is the code of this package that affects the text of a rewritten file. It is part of the digest by which
 // the build cache tells traced packages apart.
 //
 //go:embed edit.go names.go

@@ -33,7 +33,7 @@ func kindByName(name string) kinds.Kind {
 	return kinds.Unknown
 }
 
-func (r *rewriting) imports() (paths []string) {
+func (r *rewriter) imports() (paths []string) {
 	for _, s := range r.files {
 		for _, i := range s.Syntax.Imports {
 			paths = append(paths, strings.Trim(i.Path.Value, "\"`"))
@@ -42,8 +42,8 @@ func (r *rewriting) imports() (paths []string) {
 	return paths
 }
 
-// noteImports notes what an own package imports, and the names like a codec's that it calls.
-func (r *rewriting) noteImports() {
+// noteImports notes what one of the user's packages imports, and the codec-like names that it selects, as in x.Decode.
+func (r *rewriter) noteImports() {
 	for _, path := range r.imports() {
 		r.note("imports", path)
 	}
@@ -57,12 +57,12 @@ func (r *rewriting) noteImports() {
 	}
 }
 
-// usedCodecs returns the imports of which the package uses a constructor or a function that looks
-// like a codec's. A drop-in replacement imports the original only for its types.
-func (r *rewriting) usedCodecs() map[string]bool {
+// usedCodecs returns the imports of which the package uses a constructor or a function that looks like a
+// codec's. An import alone says little: a drop-in replacement imports the original only for its types.
+func (r *rewriter) usedCodecs() map[string]bool {
 	used := make(map[string]bool)
 	for _, s := range r.files {
-		paths := make(map[string]string) // by name
+		paths := make(map[string]string) // by the name under which the file imports them
 		for _, i := range s.Syntax.Imports {
 			path := strings.Trim(i.Path.Value, "\"`")
 			name := strings.TrimPrefix(shortName(path), "go-")
@@ -82,24 +82,24 @@ func (r *rewriting) usedCodecs() map[string]bool {
 	return used
 }
 
-// noteCodecs notes the --event lines that would cover a package which looks like a codec. A
-// package that uses a codec function of a covered one may delegate to it, which the note says.
-func (r *rewriting) noteCodecs(events []event) {
-	isForeignInternal := !r.own && strings.Contains("/"+r.pkg+"/", "/internal/")
-	if r.name == "main" || r.pkg == "encoding/binary" || isForeignInternal {
+// noteCodecs notes the --event lines that would count the functions of a package that looks like a codec. If the
+// package uses a codec function of a package that events already count, the note says that it may delegate.
+func (r *rewriter) noteCodecs(events []event) {
+	isForeignInternal := !r.isOwn && strings.Contains("/"+r.pkg+"/", "/internal/")
+	if r.pkgName == "main" || r.pkg == "encoding/binary" || isForeignInternal {
 		return
 	}
 	covered := make(map[kinds.Kind]bool)
-	for _, e := range r.found {
-		covered[e.kind] = covered[e.kind] || !e.isShape // a function need not call the methods of its package
+	for _, e := range r.matched {
+		covered[e.kind] = covered[e.kind] || !e.isShape // a function may bypass the methods that are counted by shape
 	}
-	var found []event
-	r.functions(func(_ *source, f *ast.FuncDecl) {
-		if e := r.candidate(f); e.kind.IsKnown() && !covered[e.kind] {
-			found = append(found, e)
+	var guesses []event
+	r.forEachFunc(func(_ *source, f *ast.FuncDecl) {
+		if e := r.guessEvent(f); e.kind.IsKnown() && !covered[e.kind] {
+			guesses = append(guesses, e)
 		}
 	})
-	if len(found) == 0 {
+	if len(guesses) == 0 {
 		return
 	}
 	delegates, used := make(map[kinds.Kind]bool), r.usedCodecs()
@@ -107,30 +107,30 @@ func (r *rewriting) noteCodecs(events []event) {
 		delegates[e.kind] = delegates[e.kind] || used[e.pkg]
 	}
 	has := func(kind kinds.Kind) bool {
-		return slices.ContainsFunc(found, func(e event) bool { return e.kind == kind })
+		return slices.ContainsFunc(guesses, func(e event) bool { return e.kind == kind })
 	}
-	goesBothWays := has(kinds.Decode) && has(kinds.Encode)
-	for _, e := range found {
-		if e.isCodec() && !goesBothWays {
+	decodesAndEncodes := has(kinds.Decode) && has(kinds.Encode)
+	for _, e := range guesses {
+		if e.isCodec() && !decodesAndEncodes {
 			continue
 		}
 		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.bytes.code, ":"), map[bool]string{true: "delegates"}[delegates[e.kind]])
 	}
 }
 
-// candidate returns the event that f may be, with no kind if it looks like none.
-func (r *rewriting) candidate(f *ast.FuncDecl) event {
-	e := event{function: function{r.pkg, receiver(f), f.Name.Name}, kind: kindByName(f.Name.Name)}
+// guessEvent returns the event that f looks like. Its kind is unknown if f looks like none, or is counted by its shape.
+func (r *rewriter) guessEvent(f *ast.FuncDecl) event {
+	e := event{function: function{r.pkg, receiverType(f), f.Name.Name}, kind: kindByName(f.Name.Name)}
 	if _, bytes := codecShape(f); bytes.form != formDefault {
 		return event{}
 	}
-	compressor := compressorPath.MatchString(r.pkg)
+	isCompressor := compressorPath.MatchString(r.pkg)
 	switch {
-	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == kinds.Hash): // a method Sum appends to its argument
+	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == kinds.Hash): // Sum's argument is not its input
 		return event{}
-	case compressor && (e.kind == kinds.Encode || e.name == "Write" && e.recv == "Writer"):
+	case isCompressor && (e.kind == kinds.Encode || e.name == "Write" && e.recv == "Writer"):
 		e.kind = kinds.Compress
-	case compressor && (e.kind == kinds.Decode || e.name == "Read" && e.recv == "Reader"):
+	case isCompressor && (e.kind == kinds.Decode || e.name == "Read" && e.recv == "Reader"):
 		e.kind = kinds.Decompress
 	}
 	if names := namesIn(f.Type.Params, isBytes); len(names) > 1 && slices.Contains(names, "src") {

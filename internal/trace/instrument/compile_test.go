@@ -22,7 +22,7 @@ func TestPackageIsNeverSilentlyUntraced(t *testing.T) {
 		if err != nil {
 			t.Skip(err)
 		}
-		c := invocation{tool: tool, args: []string{"-p", "wire", file}, pkg: "wire", dir: t.TempDir()}
+		c := invocation{tool: tool, args: []string{"-p", "wire", file}, pkg: "wire", tempDir: t.TempDir()}
 		if err := c.compile(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %s as the compiler: got %v, want %q", compiler, err, want)
 		}
@@ -69,7 +69,7 @@ func TestOnlyADiagnosticReducesInstrumentation(t *testing.T) {
 				fmt.Fprintf(&script, "if mkdir %d 2>/dev/null; then %s; exit; fi\n", i, call)
 			}
 			pkg := strings.Fields(tt.source)[1]
-			c := invocation{tool: shell, args: []string{"-c", script.String(), "-std", "-p", pkg, "pool.go"}, pkg: pkg, dir: t.TempDir()}
+			c := invocation{tool: shell, args: []string{"-c", script.String(), "-std", "-p", pkg, "pool.go"}, pkg: pkg, tempDir: t.TempDir()}
 			if err := c.compile(); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 				t.Errorf("got %v, want %q", err, tt.want)
 			}
@@ -82,7 +82,7 @@ func TestOnlyADiagnosticReducesInstrumentation(t *testing.T) {
 
 func TestGenericMethodsAreParsed(t *testing.T) {
 	text := "package wire\n" + strings.Repeat("func (n *Note) As[T ~int]() T { return 0 }\n", 20) + "func (n *Note) Unmarshal(b []byte) error { return nil }\n"
-	r, err := unit{pkg: "wire", linked: "wire", texts: map[string][]byte{"wire.go": []byte(text)}}.parse()
+	r, err := unit{pkg: "wire", linkerPath: "wire", texts: map[string][]byte{"wire.go": []byte(text)}}.parse()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ import (
 
 // Config is what the tools of one traced build share.
 type Config struct {
-	Events   []string // more events, in the form of [Events]
+	Events   []string // additional events, each written like a line of [Events]
 	Per      string   // the function whose calls are the messages, "" for none
-	MinBytes int      // size of the smallest event; 0 is the recorder's default
+	MinBytes int      // size of the smallest event that is counted; 0 is the recorder's default
 	Progress string   // a file that gets a line for each compiled package, with the name of its directory in $WORK
 	Mode     Mode
 }
@@ -33,11 +33,11 @@ const (
 	Traced Mode = iota
 	// Idle programs have the same compiled packages, but write no trace. They can set [tracefile.Marks].
 	Idle
-	// Plain programs are those of an ordinary build, which only reports its progress.
+	// Plain programs are not instrumented. The build only reports its progress.
 	Plain
 )
 
-const configVariable = "MSGPATH_TRACE_CONFIG"
+const configEnvVar = "MSGPATH_TRACE_CONFIG"
 
 // Validate reports everything that is wrong with c.
 func (c Config) Validate() error {
@@ -50,23 +50,23 @@ func (c Config) Validate() error {
 	return errors.Join(eventsErr, perErr, sizeErr)
 }
 
-// Environment returns the variable that passes c to [Tool].
+// Environment returns the environment variable, as NAME=VALUE, that passes c to [Tool].
 func (c Config) Environment() string {
 	text, _ := json.Marshal(c) // strings and a number always encode
-	return configVariable + "=" + string(text)
+	return configEnvVar + "=" + string(text)
 }
 
 func readConfig() (c Config, err error) {
-	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &c); err != nil {
+	if err := json.Unmarshal([]byte(os.Getenv(configEnvVar)), &c); err != nil {
 		return c, errors.New("the go command calls this; you want: msgpath trace go build")
 	}
 	return c, c.Validate()
 }
 
 //go:embed *.go
-var ownSource embed.FS
+var instrumentSource embed.FS
 
-// digest changes with whatever changes the output of a tool.
+// digest returns a hash of the settings and the source code that determine how a tool's output is instrumented.
 func (c Config) digest(tool string) ([]byte, error) {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q", Events, c.Events, c.Per)
@@ -74,7 +74,7 @@ func (c Config) digest(tool string) ([]byte, error) {
 	if tool == "link" {
 		fmt.Fprint(sum, c.MinBytes, c.Mode)
 	}
-	for _, files := range []fs.FS{ownSource, injectFiles, edit.Source, recorder.Source, tracefile.Source} {
+	for _, files := range []fs.FS{instrumentSource, injectFiles, edit.Source, recorder.Source, tracefile.Source} {
 		err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || strings.HasSuffix(name, "_test.go") {
 				return err

@@ -13,27 +13,28 @@ import (
 // A methodSet has the methods of one type, by name.
 type methodSet map[string]*ast.FuncDecl
 
-// hashes instruments the types that implement hash.Hash, unless an event names one of their methods.
+// instrumentHashes instruments the types that implement hash.Hash, unless an event names one of their methods.
 //
-// They get no field, as those of [rewriting.pieces] do. That would change what they allocate, and break
-// a conversion or an unkeyed literal in another package. The recorder knows them by their address.
-func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
-	byAddress := make(map[*ast.FuncDecl]bool) // has all methods that get a probe
+// Unlike in [rewriter.instrumentPiecewiseTypes], the types get no extra field. A field would change what they
+// allocate, and break a conversion or an unkeyed literal in another package. The recorder identifies a hash by its
+// address instead.
+func (r *rewriter) instrumentHashes(e event, isNamed func(*ast.FuncDecl) bool) {
+	hasAddressByMethod := make(map[*ast.FuncDecl]bool) // its keys are all the methods that get a probe
 	for _, methods := range r.hashTypes() {
 		maps.DeleteFunc(methods, func(name string, f *ast.FuncDecl) bool {
-			takesPart := name == "Write" || name == "WriteString" || name == "Reset" || e.isFinisher(name)
-			return !takesPart || f.Body == nil
+			needsProbe := name == "Write" || name == "WriteString" || name == "Reset" || e.isFinisher(name)
+			return !needsProbe || f.Body == nil
 		})
 		probed := slices.Collect(maps.Values(methods))
 		if slices.ContainsFunc(probed, isNamed) {
 			continue
 		}
 		for _, f := range probed {
-			byAddress[f] = !slices.ContainsFunc(probed, lacksAddress)
+			hasAddressByMethod[f] = !slices.ContainsFunc(probed, lacksAddress)
 		}
 	}
-	r.functions(func(s *source, f *ast.FuncDecl) {
-		hasAddress, isProbed := byAddress[f]
+	r.forEachFunc(func(s *source, f *ast.FuncDecl) {
+		hasAddress, isProbed := hasAddressByMethod[f]
 		if !isProbed {
 			return
 		}
@@ -49,23 +50,24 @@ func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
 		if strings.HasPrefix(f.Name.Name, "Write") {
 			p = probe{entry: p.entry, exit: p.exit + "; msgpath_Fed(" + self + ")"}
 		}
-		r.markFound(e)
+		r.markMatched(e)
 		r.noteRole(e, symbol, recorder.RoleStream)
-		r.attach(s, f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
+		r.attach(s, f, e, p.withSetUp("msgpathWhole := msgpath_WholeOf("+self+")"))
 	})
 }
 
+// lacksAddress reports whether a probe in f cannot pass on the address of the hash: the receiver is a value or unnamed.
 func lacksAddress(f *ast.FuncDecl) bool {
 	_, isPointer := edit.Receiver(f)
 	return !isPointer || len(namesIn(f.Recv, anyType)) == 0
 }
 
 // hashTypes returns the methods of each type that has the Write, Sum and BlockSize of a hash.Hash.
-func (r *rewriting) hashTypes() (hashes []methodSet) {
+func (r *rewriter) hashTypes() (hashes []methodSet) {
 	declared := make(map[string]methodSet)
 	hasSum := make(map[string]bool)
-	r.functions(func(_ *source, f *ast.FuncDecl) {
-		name := receiver(f)
+	r.forEachFunc(func(_ *source, f *ast.FuncDecl) {
+		name := receiverType(f)
 		if declared[name] == nil {
 			declared[name] = make(methodSet)
 		}
@@ -81,7 +83,8 @@ func (r *rewriting) hashTypes() (hashes []methodSet) {
 			maps.Copy(methods, declared[embedded])
 		}
 		maps.Copy(methods, declared[name])
-		if write := methods["Write"]; write != nil && bytesIn(write) != "" && methods["Sum"] != nil && methods["BlockSize"] != nil {
+		if write := methods["Write"]; write != nil && bytesParameter(write) != "" &&
+			methods["Sum"] != nil && methods["BlockSize"] != nil {
 			hashes = append(hashes, methods)
 		}
 	}
@@ -89,7 +92,7 @@ func (r *rewriting) hashTypes() (hashes []methodSet) {
 }
 
 // embeddedIn returns the types of the package that a struct embeds.
-func (r *rewriting) embeddedIn(name string) (embedded []string) {
+func (r *rewriter) embeddedIn(name string) (embedded []string) {
 	for _, s := range r.files {
 		t := s.structNamed(name)
 		if t == nil {

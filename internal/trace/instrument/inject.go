@@ -25,19 +25,19 @@ import (
 //go:embed inject
 var injectFiles embed.FS
 
-func injected(name string) string { return string(must(injectFiles.ReadFile("inject/" + name))) }
+func injectedText(name string) string { return string(must(injectFiles.ReadFile("inject/" + name))) }
 
-// prefix keeps injected names apart from those of their host.
+// prefix keeps injected names apart from those of the host, the package that they are injected into.
 const prefix = "msgpath_"
 
-// hostNames are what the recorder uses of host.go, which inject/ replaces.
+// hostNames are the names that the recorder uses from its host.go. The files in inject/ replace that file.
 var hostNames = []string{
 	"load", "store", "add", "swapIf", "yield", "reschedule", "clock", "onExit", "movesAreCounted",
 	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue",
 	"fingerprintTarget", "identityOf", "typeName", "writeTo",
 }
 
-// guest is a package of ours that is compiled into another.
+// A guest is a package of ours that is compiled into another package, its host.
 type guest struct {
 	files []*source
 	names []string // declared at its top level
@@ -87,33 +87,34 @@ func declaredIn(file *ast.File) (names []string) {
 
 var guestImport = regexp.MustCompile(`(?m)^\t"(os|.*/recorder)"$`)
 
-// into returns a file of the guest as a file of package host. Every identifier that is spelled
-// like a top-level name gets the prefix, which is harmless for fields and locals.
-func (g guest) into(host string, s *source) []byte {
+// rewriteFor returns the guest's file s as a file of package host. Every identifier that is spelled
+// like a top-level name of the guest gets the prefix, which is harmless for fields and locals.
+func (g guest) rewriteFor(host string, s *source) []byte {
 	text := guestImport.ReplaceAll(s.Text, nil)
 	text = bytes.Replace(text, []byte("package "+s.Syntax.Name.Name), []byte("package "+host), 1)
 	var tokens scanner.Scanner
 	file := token.NewFileSet().AddFile(s.Name, -1, len(text))
 	tokens.Init(file, text, nil, 0)
 	var out []byte
-	done, qualifier := 0, ""
+	copied, qualifier := 0, ""
 	for {
 		pos, tok, name := tokens.Scan()
 		if tok == token.EOF {
-			return append(out, text[done:]...)
+			return append(out, text[copied:]...)
 		}
 		if tok != token.IDENT {
 			continue
 		}
 		at := file.Offset(pos)
-		qualifies := slices.Contains([]string{"os", "recorder", "unsafe", "syscall", "time"}, name) && text[at+len(name)] == '.'
+		isQualifier := slices.Contains([]string{"os", "recorder", "unsafe", "syscall", "time"}, name) &&
+			text[at+len(name)] == '.'
 		switch {
-		case qualifies && (name == "os" || name == "recorder"):
-			out, done = append(out, text[done:at]...), at+len(name)+1
+		case isQualifier && (name == "os" || name == "recorder"):
+			out, copied = append(out, text[copied:at]...), at+len(name)+1
 		case qualifier == "recorder" || qualifier == "" && slices.Contains(g.names, name):
-			out, done = append(append(out, text[done:at]...), prefix...), at
+			out, copied = append(append(out, text[copied:at]...), prefix...), at
 		}
-		if qualifier = ""; qualifies {
+		if qualifier = ""; isQualifier {
 			qualifier = name
 		}
 	}
@@ -121,27 +122,29 @@ func (g guest) into(host string, s *source) []byte {
 
 var recorderGuest = sync.OnceValue(func() guest { return loadGuest(recorder.Source, hostNames...) })
 
-// predeclared rewrites a signature of the recorder for a host, which may be written in a version of Go without any.
-var predeclared = strings.NewReplacer("WholeWords", strconv.Itoa(recorder.WholeWords), "CallWords", strconv.Itoa(recorder.CallWords), " any", " interface{}")
+// signatureReplacer rewrites a signature of the recorder for another package. That package lacks the recorder's
+// constants, and its version of Go may predate the type any.
+var signatureReplacer = strings.NewReplacer("WholeWords", strconv.Itoa(recorder.WholeWords),
+	"CallWords", strconv.Itoa(recorder.CallWords), " any", " interface{}")
 
-// exported calls do with the name and signature of each exported function of the recorder.
-func exported(do func(name, signature string)) {
+// forEachRecorderExport calls do with the name and signature of each exported function of the recorder.
+func forEachRecorderExport(do func(name, signature string)) {
 	for _, s := range recorderGuest().files {
 		for _, d := range s.Syntax.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.IsExported() {
 				signature := string(s.Text[s.Offset(f.Name.End()):s.Offset(f.Body.Lbrace)])
-				do(prefix+f.Name.Name, predeclared.Replace(signature))
+				do(prefix+f.Name.Name, signatureReplacer.Replace(signature))
 			}
 		}
 	}
 }
 
-// entryPoints declares the recorder's exported functions in a package other than runtime.
-// noescape keeps the compiler from moving to the heap what only the recorder sees.
+// entryPoints returns declarations of the recorder's exported functions for a package other than runtime.
+// go:noescape keeps the compiler from moving a value to the heap only because the recorder gets it.
 func entryPoints() string {
 	var text strings.Builder
-	exported(func(name, signature string) {
-		if name != prefix+"Start" && name != prefix+"Note" && name != prefix+"OwnFile" { // these keep their arguments
+	forEachRecorderExport(func(name, signature string) {
+		if name != prefix+"Start" && name != prefix+"Note" && name != prefix+"OwnFile" { // these retain their arguments
 			text.WriteString("//go:noescape\n")
 		}
 		fmt.Fprintf(&text, "//go:linkname %[1]s runtime.%[1]s\nfunc %[1]s%s\n\n", name, signature)
@@ -149,69 +152,70 @@ func entryPoints() string {
 	return text.String()
 }
 
-// runtimeFiles returns the files that package runtime gets or has changed.
-func (r *rewriting) runtimeFiles() (map[string][]byte, error) {
+// runtimeFiles returns the files that are added to package runtime or edited in it.
+func (r *rewriter) runtimeFiles() (map[string][]byte, error) {
 	at := slices.IndexFunc(r.files, func(s *source) bool { return s.structNamed("g") != nil })
 	if at < 0 {
 		return nil, errors.New("the runtime has no struct g")
 	}
 	s := r.files[at]
 	s.addField(s.structNamed("g"), "msgpath msgpath_local")
-	host := injected("runtime.go.txt")
-	exported(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
-	files := map[string][]byte{s.Name: s.Bytes(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
-	files["msgpath_allocs.go"] = []byte(injected("noallocs.go.txt"))
-	files["msgpath_hooks.go"] = []byte(injected("hooks.go.txt"))
-	r.functions(func(s *source, f *ast.FuncDecl) {
+	host := injectedText("runtime.go.txt")
+	forEachRecorderExport(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
+	files := map[string][]byte{s.Name: s.Bytes(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injectedText("nomoves.go.txt"))}
+	files["msgpath_allocs.go"] = []byte(injectedText("noallocs.go.txt"))
+	files["msgpath_hooks.go"] = []byte(injectedText("hooks.go.txt"))
+	r.forEachFunc(func(s *source, f *ast.FuncDecl) {
 		switch name := edit.FuncName(f); {
 		case name == "preMallocgcDebug" && firstParameter(f) == "size":
 			s.prepend(f.Body, "msgpath_allocating(size)")
-			files[s.Name], files["msgpath_allocs.go"] = s.Bytes(), []byte(injected("allocs.go.txt"))
+			files[s.Name], files["msgpath_allocs.go"] = s.Bytes(), []byte(injectedText("allocs.go.txt"))
 		case name == "clearpools":
 			s.prepend(f.Body, "poolcleanup := msgpath_unlessBenchmark(poolcleanup)")
 			files[s.Name] = s.Bytes()
 		}
 	})
 	if r.countsMoves() {
-		files["msgpath_moves.go"] = []byte(injected("moves.go.txt"))
+		files["msgpath_moves.go"] = []byte(injectedText("moves.go.txt"))
 	}
 	for _, s := range recorderGuest().files {
-		files[prefix+s.Name] = recorderGuest().into("runtime", s)
+		files[prefix+s.Name] = recorderGuest().rewriteFor("runtime", s)
 	}
 	return files, nil
 }
 
-// countsMoves reports whether the runtime, which is this unit, gets the counting memmove.
+// countsMoves reports whether package runtime, which u must be, gets the counting memmove.
 func (u unit) countsMoves() bool {
 	for name := range u.texts {
 		if filepath.Base(name) == "stubs.go" {
-			return memmove(filepath.Dir(name)) != nil
+			return memmoveReplacement(filepath.Dir(name)) != nil
 		}
 	}
 	return false
 }
 
-// osFiles returns the files that package os gets.
+// osFiles returns the files that are added to package os.
 func osFiles(goos string) map[string][]byte {
-	start := "package os\n\nimport _ \"unsafe\"\n\n" + entryPoints() + fmt.Sprintf(injected("os.go.txt"), recorder.MaxSize)
-	mapper := "map_unix.go"
+	start := "package os\n\nimport _ \"unsafe\"\n\n" + entryPoints() +
+		fmt.Sprintf(injectedText("os.go.txt"), recorder.MaxSize)
+	mapFile := "map_unix.go"
 	switch goos {
 	case "windows":
-		mapper = "map_windows.go"
+		mapFile = "map_windows.go"
 	case "plan9", "js", "wasip1":
-		mapper, start = "", start+injected("nomap.go.txt")
+		mapFile, start = "", start+injectedText("nomap.go.txt")
 	}
 	files, g := map[string][]byte{"msgpath_start.go": []byte(start)}, loadGuest(tracefile.Source)
 	for _, s := range g.files {
-		if !strings.HasPrefix(s.Name, "map_") || s.Name == mapper {
-			files[prefix+s.Name] = g.into("os", s)
+		if !strings.HasPrefix(s.Name, "map_") || s.Name == mapFile {
+			files[prefix+s.Name] = g.rewriteFor("os", s)
 		}
 	}
 	return files
 }
 
-// The oldest and the newest release of Go whose runtime the recorder has been tested with. A later one
-// is instrumented all the same. A mistake in its memmove would not fail to compile, so the caller must
+// The oldest and the newest release of Go whose runtime the recorder has been tested with. A later release
+// is instrumented all the same. A mistake in replacing its memmove would still compile, so the caller must
 // verify the result by running it.
 const (
 	Oldest = "go1.24"
@@ -223,15 +227,15 @@ func CountsCopies(goos, goarch string) bool {
 	return goos != "plan9" && (goarch == "amd64" || goarch == "arm64")
 }
 
-var memmoveText = regexp.MustCompile(`(?m)^TEXT (runtime)?·memmove<ABIInternal>\(SB\)`)
+var memmoveHeader = regexp.MustCompile(`(?m)^TEXT (runtime)?·memmove<ABIInternal>\(SB\)`)
 
 // countingMemmove returns the assembly that replaces the runtime's memmove_GOARCH.s, or nil if
 // copies cannot be counted on this platform, or the original is not of the expected form.
 func countingMemmove(goos, goarch, original string) []byte {
 	text, err := os.ReadFile(original)
-	if err != nil || !CountsCopies(goos, goarch) || len(memmoveText.FindAll(text, -1)) != 1 {
+	if err != nil || !CountsCopies(goos, goarch) || len(memmoveHeader.FindAll(text, -1)) != 1 {
 		return nil
 	}
-	text = memmoveText.ReplaceAllLiteral(text, []byte("TEXT runtime·msgpath_memmove<ABIInternal>(SB)"))
-	return append(text, injected("memmove_"+goarch+".s.txt")...)
+	text = memmoveHeader.ReplaceAllLiteral(text, []byte("TEXT runtime·msgpath_memmove<ABIInternal>(SB)"))
+	return append(text, injectedText("memmove_"+goarch+".s.txt")...)
 }

@@ -14,11 +14,11 @@ func (c *invocation) link() error {
 	if c.Mode == Idle {
 		return c.run(append([]string{"-X=os." + prefix + "Idle=1"}, c.args...))
 	}
-	packages, err := os.ReadFile(c.flag("-importcfg")) // lists the program's packages
+	importConfig, err := os.ReadFile(c.flag("-importcfg")) // lists the program's packages
 	if err != nil {
 		return err
 	}
-	if !bytes.Contains(packages, []byte("\npackagefile os=")) {
+	if !bytes.Contains(importConfig, []byte("\npackagefile os=")) {
 		fmt.Fprintln(os.Stderr, "msgpath trace: this program writes no trace, because it does not have package os")
 	}
 	notes := ""
@@ -27,7 +27,7 @@ func (c *invocation) link() error {
 	}
 	events, _ := parseEvents(c.Events) // validated
 	for _, e := range events[:len(c.Events)] {
-		if e.isRequired() { // the package that has it notes "matched"
+		if e.isRequired() { // the package that has the function adds a note "matched"
 			notes += "wanted\t" + e.String() + "\n"
 		} else {
 			notes += "added\t" + e.String() + "\n"
@@ -43,17 +43,17 @@ func (c *invocation) link() error {
 	return c.checkPer()
 }
 
-var perNote = regexp.MustCompile(perMark + `\t([\w./~()*+-]+)\n`)
+var perNotePattern = regexp.MustCompile(perMark + `\t([\w./~()*+-]+)\n`)
 
-// checkPer fails the build unless --per names one function of the program. A test binary may
-// lack it, because its benchmarks declare their own messages.
+// checkPer fails the build unless --per names exactly one function of the program. A test binary may
+// lack the function, because the iterations of its benchmarks are its messages.
 func (c *invocation) checkPer() error {
 	program, err := os.ReadFile(c.flag("-o"))
 	if err != nil {
 		return err
 	}
 	var found []string
-	for _, m := range perNote.FindAllSubmatch(program, -1) {
+	for _, m := range perNotePattern.FindAllSubmatch(program, -1) {
 		found = append(found, string(m[1]))
 	}
 	slices.Sort(found)

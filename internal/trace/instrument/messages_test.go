@@ -18,11 +18,11 @@ func TestPerNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := unit{pkg: "example.org/go-relay/v2", own: true, texts: map[string][]byte{"relay.go": []byte(text)}}.parse()
+		r, err := unit{pkg: "example.org/go-relay/v2", isOwn: true, texts: map[string][]byte{"relay.go": []byte(text)}}.parse()
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.messages(f)
+		r.instrumentMessageStarts(f)
 		got := slices.Clone(r.notes)
 		for i := range got {
 			got[i] = strings.TrimPrefix(got[i], perMark+"\texample.org/go-relay/v2.")

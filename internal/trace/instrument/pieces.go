@@ -11,26 +11,26 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
-// finishers are the methods that end an event of pieces.
+// finishers are the methods that end a piecewise event, which spans the calls of a stream's Write or Read.
 var finishers = []string{"Sum", "Sum32", "Sum64", "Sum128", "Read", "Digest", "XOF", "Close", "Flush"}
 
 func (e event) isFinisher(method string) bool {
 	return slices.Contains(finishers, method) || e.isShape && strings.HasPrefix(method, "Sum")
 }
 
-func (r *rewriting) hasStruct(name string) bool {
+func (r *rewriter) hasStruct(name string) bool {
 	return slices.ContainsFunc(r.files, func(s *source) bool { return s.structNamed(name) != nil })
 }
 
-// pieces instruments types whose methods are fed a piece at a time. Each gets a field in which
-// the recorder adds the pieces up.
-func (r *rewriting) pieces(wholes map[string]event) {
-	if len(wholes) == 0 {
+// instrumentPiecewiseTypes instruments the struct types that process their data a piece at a time. piecewise has
+// their events by type name. Each type gets a field in which the recorder adds the pieces up.
+func (r *rewriter) instrumentPiecewiseTypes(piecewise map[string]event) {
+	if len(piecewise) == 0 {
 		return
 	}
 	wholeType := fmt.Sprintf("[%d]uint64", recorder.WholeWords)
 	for _, s := range r.files {
-		for name := range wholes {
+		for name := range piecewise {
 			if t := s.structNamed(name); t != nil {
 				s.addField(t, "msgpathWhole "+wholeType)
 			}
@@ -38,20 +38,21 @@ func (r *rewriting) pieces(wholes map[string]event) {
 		ast.Inspect(s.Syntax, func(n ast.Node) bool {
 			if literal, ok := n.(*ast.CompositeLit); ok && len(literal.Elts) > 0 {
 				name, _ := literal.Type.(*ast.Ident)
-				if _, keyed := literal.Elts[0].(*ast.KeyValueExpr); !keyed && name != nil && wholes[name.Name].kind.IsKnown() {
+				if _, keyed := literal.Elts[0].(*ast.KeyValueExpr); !keyed && name != nil &&
+					piecewise[name.Name].kind.IsKnown() {
 					s.Insert(literal.Elts[len(literal.Elts)-1].End(), ", "+wholeType+"{}")
 				}
 			}
 			return true
 		})
 	}
-	r.functions(func(s *source, f *ast.FuncDecl) {
-		e, ok := wholes[receiver(f)]
+	r.forEachFunc(func(s *source, f *ast.FuncDecl) {
+		e, ok := piecewise[receiverType(f)]
 		if !ok || f.Body == nil {
 			return
 		}
 		symbol := r.symbol(edit.FuncName(f))
-		r.noteRole(e, symbol, recorder.RoleStream) // whatever it hashes or compresses inside is a part of its event
+		r.noteRole(e, symbol, recorder.RoleStream) // what the method hashes or compresses inside is part of its event
 		_, isPointer := edit.Receiver(f)
 		if self := first(namesIn(f.Recv, anyType)); self != "" && isPointer {
 			if p := e.pieceProbe(f, "&"+self+".msgpathWhole", r.label(e, symbol)); p != (probe{}) {
@@ -61,19 +62,20 @@ func (r *rewriting) pieces(wholes map[string]event) {
 	})
 }
 
-// pieceProbe returns the probe for a method of a type in pieces. It is empty if the method needs none.
+// pieceProbe returns the probe for the method f of a piecewise type, or an empty one if f needs none. whole is an
+// expression for the address at which the recorder adds the pieces up.
 func (e event) pieceProbe(f *ast.FuncDecl, whole, label string) probe {
-	name, data := f.Name.Name, inputOf(f)
+	name, data := f.Name.Name, inputBytes(f)
 	beginPiece := fmt.Sprintf("msgpath_BeginPiece(%s, len(%s))", whole, data)
 	entry := "msgpathStart, msgpathBytes := " + beginPiece + ", " + data
 	endPiece := func(start, piece, isLast string) string {
 		return fmt.Sprintf("msgpath_EndPiece(%s, %s, %s, msgpath_readOnly(%s), %s)", whole, start, label, piece, isLast)
 	}
 	switch {
-	case name == e.name && name == "Read": // what is read is the work, and an error its end
+	case name == e.name && name == "Read": // the piece is what Read has stored, and an error ends the event
 		return probe{entry: entry, exit: endPiece("msgpathStart", "msgpath_first(msgpathBytes, $0)", "$1 != nil")}
 	case data != "" && (name == e.name || name == e.name+"String"):
-		return probe{entry: entry, exit: endPiece("msgpathStart", "msgpathBytes", "false"), shortcut: "defer " + endPiece(beginPiece, data, "false")}
+		return probe{entry: entry, exit: endPiece("msgpathStart", "msgpathBytes", "false"), fastPath: "defer " + endPiece(beginPiece, data, "false")}
 	case name == "Reset":
 		return probe{entry: "msgpath_Reset(" + whole + ")"}
 	case !e.isFinisher(name):
@@ -82,8 +84,8 @@ func (e event) pieceProbe(f *ast.FuncDecl, whole, label string) probe {
 	begin, digest := "msgpathStart := msgpath_BeginPiece("+whole+", 1<<30)", "0"
 	switch {
 	case e.kind != kinds.Hash || f.Type.Results.NumFields() != 1:
-	case name == "Sum" && returnsBytes(f) && bytesIn(f) != "":
-		begin, digest = begin+"; msgpathPrefix := "+bytesIn(f), "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))"
+	case name == "Sum" && returnsBytes(f) && bytesParameter(f) != "":
+		begin, digest = begin+"; msgpathPrefix := "+bytesParameter(f), "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))"
 	case name == "Sum32" || name == "Sum64":
 		digest = "msgpath_Key(0, $0)"
 	}

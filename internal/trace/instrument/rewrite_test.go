@@ -19,8 +19,8 @@ func TestRewrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := rewrite(t, filepath.Join("testdata", name+".txtar"))
 			var got txtar.Archive
-			changed := r.changed()
-			delete(changed, hookFile) // it has the notes, and is otherwise the same in every package
+			changed := r.changedFiles()
+			delete(changed, glueFile) // it has the notes, and is otherwise the same in every package
 			for _, file := range slices.Sorted(maps.Keys(changed)) {
 				got.Files = append(got.Files, txtar.File{Name: file, Data: changed[file]})
 				beforeShells, _, _ := strings.Cut(string(changed[file]), "\n/*line ")
@@ -34,14 +34,14 @@ func TestRewrite(t *testing.T) {
 	}
 }
 
-func rewrite(t *testing.T, archiveName string) *rewriting {
+func rewrite(t *testing.T, archiveName string) *rewriter {
 	t.Helper()
 	archive, err := txtar.ParseFile(archiveName)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var config Config
-	u := unit{pkg: "example.org/wire", linked: "example.org/wire", own: true, texts: make(map[string][]byte)}
+	u := unit{pkg: "example.org/wire", linkerPath: "example.org/wire", isOwn: true, texts: make(map[string][]byte)}
 	for _, f := range archive.Files {
 		switch text := strings.TrimSpace(string(f.Data)); f.Name {
 		case "events":
@@ -55,7 +55,7 @@ func rewrite(t *testing.T, archiveName string) *rewriting {
 	return instrumented(t, u, config)
 }
 
-func instrumented(t *testing.T, u unit, config Config) *rewriting {
+func instrumented(t *testing.T, u unit, config Config) *rewriter {
 	t.Helper()
 	events, err := parseEvents(config.Events)
 	if err != nil {

@@ -34,11 +34,11 @@ func TestShellOrExemption(t *testing.T) {
 		"never inlined":          {"//go:noinline\n" + marshalWire(""), neither},
 		"large":                  {marshalWire(strings.Repeat("a.step(); ", 30)), neither},
 	} {
-		u := unit{pkg: "example.org/wire", linked: "example.org/wire", own: true}
+		u := unit{pkg: "example.org/wire", linkerPath: "example.org/wire", isOwn: true}
 		u.texts = map[string][]byte{"wire.go": []byte("package wire\n" + test.method)}
 		r := instrumented(t, u, Config{})
 		var got []string
-		if strings.Contains(string(r.changed()["wire.go"]), shell.BodyPrefix) {
+		if strings.Contains(string(r.changedFiles()["wire.go"]), shell.BodyPrefix) {
 			got = append(got, hasShell)
 		}
 		if slices.ContainsFunc(r.notes, func(note string) bool { return strings.HasPrefix(note, "inlinable\t") }) {

@@ -14,7 +14,7 @@ import (
 // source is one file and the texts that are inserted into it.
 type source struct {
 	*edit.File
-	messageStarts []*ast.FuncDecl // the functions that --per names
+	messageStarts []*ast.FuncDecl // the functions that --per names; each call begins a message
 }
 
 // prepend inserts statements at the start of a block.
@@ -84,15 +84,16 @@ func withResults(code string, names []string) string {
 	return code
 }
 
-// receiver returns the type of a method without its star, "" for a function.
-func receiver(f *ast.FuncDecl) string {
+// receiverType returns the name of a method's receiver type without its star, "" for a function.
+func receiverType(f *ast.FuncDecl) string {
 	name, _ := edit.Receiver(f)
 	return name
 }
 
-// hasDirective reports whether a line of the comment before f begins with a text, such as //go:noinline.
-func hasDirective(f *ast.FuncDecl, text string) bool {
-	return f.Doc != nil && slices.ContainsFunc(f.Doc.List, func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, text) })
+// hasDirective reports whether a line of the comment before f begins with directive, such as //go:noinline.
+func hasDirective(f *ast.FuncDecl, directive string) bool {
+	return f.Doc != nil &&
+		slices.ContainsFunc(f.Doc.List, func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, directive) })
 }
 
 func isIdent(t ast.Expr, name string) bool {
@@ -114,14 +115,14 @@ func returnsError(f *ast.FuncDecl) bool {
 	return results.NumFields() > 0 && isIdent(results.List[len(results.List)-1].Type, "error")
 }
 
-// namesIn returns the usable names of those fields whose type is wanted.
-func namesIn(fields *ast.FieldList, wanted func(ast.Expr) bool) (names []string) {
+// namesIn returns the names, other than _, of the fields whose type satisfies isWanted.
+func namesIn(fields *ast.FieldList, isWanted func(ast.Expr) bool) (names []string) {
 	if fields == nil {
 		return nil
 	}
 	for _, field := range fields.List {
 		for _, id := range field.Names {
-			if id.Name != "_" && wanted(field.Type) {
+			if id.Name != "_" && isWanted(field.Type) {
 				names = append(names, id.Name)
 			}
 		}
@@ -140,7 +141,7 @@ func first(names []string) string {
 	return names[0]
 }
 
-// firstParameter returns the name of the first parameter, "" if it has none.
+// firstParameter returns the name of f's first parameter, "" if it is missing, unnamed or _.
 func firstParameter(f *ast.FuncDecl) string {
 	if p := f.Type.Params.List; len(p) > 0 && len(p[0].Names) > 0 && p[0].Names[0].Name != "_" {
 		return p[0].Names[0].Name
@@ -148,13 +149,13 @@ func firstParameter(f *ast.FuncDecl) string {
 	return ""
 }
 
-// bytesIn returns the name of the first parameter of type []byte, "" for none.
-func bytesIn(f *ast.FuncDecl) string { return first(namesIn(f.Type.Params, isBytes)) }
+// bytesParameter returns the name of the first parameter of type []byte, "" for none.
+func bytesParameter(f *ast.FuncDecl) string { return first(namesIn(f.Type.Params, isBytes)) }
 
-// inputOf returns an expression for the first parameter of type []byte or else string, "" for none.
-func inputOf(f *ast.FuncDecl) string {
-	if text := first(namesIn(f.Type.Params, isString)); text != "" && bytesIn(f) == "" {
+// inputBytes returns a []byte expression for the first parameter of type []byte or else string, "" for none.
+func inputBytes(f *ast.FuncDecl) string {
+	if text := first(namesIn(f.Type.Params, isString)); text != "" && bytesParameter(f) == "" {
 		return "msgpath_bytes(" + text + ")"
 	}
-	return bytesIn(f)
+	return bytesParameter(f)
 }

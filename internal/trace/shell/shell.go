@@ -5,28 +5,28 @@ import "strings"
 // These names are stored in traces.
 const (
 	BodyPrefix = "msgpath_body_" // begins the name of the original function
-	Runner     = "msgpath_run"   // begins that of the function that calls the literal
+	Runner     = "msgpath_run"   // begins the name of the function that calls the shell's literal
 )
 
-// Fold returns a call stack, innermost call first, as it would be without shells. symbolOf returns a
-// frame's function as the linker names it. The frames of bodies keep their names; see [Original].
+// Fold returns a call stack, innermost call first, as it would be without shells. symbolOf returns a frame's
+// function as the linker names it. The frame of a wrapped function keeps its BodyPrefix, which [Original] removes.
 func Fold[Frame any](frames []Frame, symbolOf func(Frame) string) (folded []Frame) {
 	for i := 0; i < len(frames); i++ {
-		if len(folded) == 0 || !isNamed(symbolOf(frames[i]), Runner) {
+		if len(folded) == 0 || !hasNamePrefix(symbolOf(frames[i]), Runner) {
 			folded = append(folded, frames[i])
 			continue
 		}
-		folded = folded[:len(folded)-1] // the literal
-		if i >= 2 && isNamed(symbolOf(frames[i-2]), BodyPrefix) {
-			i++ // the body stands for the shell, and has the better line
+		folded = folded[:len(folded)-1] // drop the frame of the shell's literal
+		if i >= 2 && hasNamePrefix(symbolOf(frames[i-2]), BodyPrefix) {
+			i++ // skip the shell's frame, because the wrapped function's frame has the more precise line
 		}
 	}
 	return folded
 }
 
-// isNamed reports whether a function's own name begins with a prefix. The symbol of an inlined literal also
-// has the names of all calls around it, which may be those of another shell.
-func isNamed(symbol, prefix string) bool {
+// hasNamePrefix reports whether the part of symbol after its last dot begins with prefix. The earlier parts are
+// ignored: for an inlined literal they name all calls around it, which may be those of another shell.
+func hasNamePrefix(symbol, prefix string) bool {
 	return strings.HasPrefix(symbol[strings.LastIndexByte(symbol, '.')+1:], prefix)
 }
 
