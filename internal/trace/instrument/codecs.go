@@ -102,7 +102,8 @@ func (r *rewriter) noteCodecs(events []event) {
 	if len(guesses) == 0 {
 		return
 	}
-	delegates, used := make(map[kinds.Kind]bool), r.usedCodecs()
+	delegates := make(map[kinds.Kind]bool)
+	used := r.usedCodecs()
 	for _, e := range events {
 		delegates[e.kind] = delegates[e.kind] || used[e.pkg]
 	}

@@ -47,13 +47,16 @@ func (r *rewriter) noteSingleFieldReads(events []event) {
 
 // decodesIntoLocals returns the calls that decode into a local variable, by the variable's name. It skips a
 // variable whose type is an anonymous struct or has one field, because that type was made for what is read.
-func decodesIntoLocals(body *ast.BlockStmt, decodeNames []string, hasOneField map[string]bool) map[string]*ast.CallExpr {
+func decodesIntoLocals(
+	body *ast.BlockStmt, decodeNames []string, hasOneField map[string]bool,
+) map[string]*ast.CallExpr {
 	mayHaveUnreadFields := func(t ast.Expr) bool {
 		_, isAnonymous := t.(*ast.StructType)
 		name, ok := t.(*ast.Ident)
 		return t != nil && !isAnonymous && !(ok && hasOneField[name.Name])
 	}
-	isCandidate, calls := make(map[string]bool), make(map[string]*ast.CallExpr)
+	isCandidate := make(map[string]bool)
+	calls := make(map[string]*ast.CallExpr)
 	ast.Inspect(body, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.ValueSpec:
@@ -136,7 +139,8 @@ func onlyFieldRead(body *ast.BlockStmt, name string, decoding *ast.CallExpr) str
 		}
 		return true
 	})
-	if slices.Sort(fields); usesWhole || len(slices.Compact(fields)) != 1 {
+	slices.Sort(fields)
+	if usesWhole || len(slices.Compact(fields)) != 1 {
 		return ""
 	}
 	return fields[0]

@@ -96,7 +96,8 @@ func (g guest) rewriteFor(host string, s *source) []byte {
 	file := token.NewFileSet().AddFile(s.Name, -1, len(text))
 	tokens.Init(file, text, nil, 0)
 	var out []byte
-	copied, qualifier := 0, ""
+	copied := 0 // how much of text has been dealt with
+	qualifier := ""
 	for {
 		pos, tok, name := tokens.Scan()
 		if tok == token.EOF {
@@ -110,11 +111,14 @@ func (g guest) rewriteFor(host string, s *source) []byte {
 			text[at+len(name)] == '.'
 		switch {
 		case isQualifier && (name == "os" || name == "recorder"):
-			out, copied = append(out, text[copied:at]...), at+len(name)+1
+			out = append(out, text[copied:at]...)
+			copied = at + len(name) + 1
 		case qualifier == "recorder" || qualifier == "" && slices.Contains(g.names, name):
-			out, copied = append(append(out, text[copied:at]...), prefix...), at
+			out = append(append(out, text[copied:at]...), prefix...)
+			copied = at
 		}
-		if qualifier = ""; isQualifier {
+		qualifier = ""
+		if isQualifier {
 			qualifier = name
 		}
 	}
@@ -169,7 +173,8 @@ func (r *rewriter) runtimeFiles() (map[string][]byte, error) {
 		switch name := edit.FuncName(f); {
 		case name == "preMallocgcDebug" && firstParameter(f) == "size":
 			s.prepend(f.Body, "msgpath_allocating(size)")
-			files[s.Name], files["msgpath_allocs.go"] = s.Bytes(), []byte(injectedText("allocs.go.txt"))
+			files[s.Name] = s.Bytes()
+			files["msgpath_allocs.go"] = []byte(injectedText("allocs.go.txt"))
 		case name == "clearpools":
 			s.prepend(f.Body, "poolcleanup := msgpath_unlessBenchmark(poolcleanup)")
 			files[s.Name] = s.Bytes()
@@ -203,9 +208,11 @@ func osFiles(goos string) map[string][]byte {
 	case "windows":
 		mapFile = "map_windows.go"
 	case "plan9", "js", "wasip1":
-		mapFile, start = "", start+injectedText("nomap.go.txt")
+		mapFile = ""
+		start += injectedText("nomap.go.txt")
 	}
-	files, g := map[string][]byte{"msgpath_start.go": []byte(start)}, loadGuest(tracefile.Source)
+	files := map[string][]byte{"msgpath_start.go": []byte(start)}
+	g := loadGuest(tracefile.Source)
 	for _, s := range g.files {
 		if !strings.HasPrefix(s.Name, "map_") || s.Name == mapFile {
 			files[prefix+s.Name] = g.rewriteFor("os", s)

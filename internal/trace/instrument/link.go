@@ -57,7 +57,8 @@ func (c *invocation) checkPer() error {
 		found = append(found, string(m[1]))
 	}
 	slices.Sort(found)
-	switch found = slices.Compact(found); {
+	found = slices.Compact(found)
+	switch {
 	case len(found) > 1:
 		return fmt.Errorf("--per %s is ambiguous: write one of %s", c.Per, strings.Join(found, ", "))
 	case len(found) == 0 && !strings.HasSuffix(c.pkg, ".test"):

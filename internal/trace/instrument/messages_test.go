@@ -18,7 +18,8 @@ func TestPerNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := unit{pkg: "example.org/go-relay/v2", isOwn: true, texts: map[string][]byte{"relay.go": []byte(text)}}.parse()
+		u := unit{pkg: "example.org/go-relay/v2", isOwn: true, texts: map[string][]byte{"relay.go": []byte(text)}}
+		r, err := u.parse()
 		if err != nil {
 			t.Fatal(err)
 		}

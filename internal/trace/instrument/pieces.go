@@ -65,7 +65,8 @@ func (r *rewriter) instrumentPiecewiseTypes(piecewise map[string]event) {
 // pieceProbe returns the probe for the method f of a piecewise type, or an empty one if f needs none. whole is an
 // expression for the address at which the recorder adds the pieces up.
 func (e event) pieceProbe(f *ast.FuncDecl, whole, label string) probe {
-	name, data := f.Name.Name, inputBytes(f)
+	name := f.Name.Name
+	data := inputBytes(f)
 	beginPiece := fmt.Sprintf("msgpath_BeginPiece(%s, len(%s))", whole, data)
 	entry := "msgpathStart, msgpathBytes := " + beginPiece + ", " + data
 	endPiece := func(start, piece, isLast string) string {
@@ -81,11 +82,13 @@ func (e event) pieceProbe(f *ast.FuncDecl, whole, label string) probe {
 	case !e.isFinisher(name):
 		return probe{}
 	}
-	begin, digest := "msgpathStart := msgpath_BeginPiece("+whole+", 1<<30)", "0"
+	begin := "msgpathStart := msgpath_BeginPiece(" + whole + ", 1<<30)"
+	digest := "0"
 	switch {
 	case e.kind != kinds.Hash || f.Type.Results.NumFields() != 1:
 	case name == "Sum" && returnsBytes(f) && bytesParameter(f) != "":
-		begin, digest = begin+"; msgpathPrefix := "+bytesParameter(f), "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))"
+		begin += "; msgpathPrefix := " + bytesParameter(f)
+		digest = "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))"
 	case name == "Sum32" || name == "Sum64":
 		digest = "msgpath_Key(0, $0)"
 	}

@@ -57,7 +57,8 @@ func (s *source) nameResults(f *ast.FuncDecl, code string) string {
 	for _, field := range results.List {
 		if len(field.Names) == 0 {
 			name := fmt.Sprint("msgpathResult", len(names))
-			if names = append(names, name); results.Opening.IsValid() {
+			names = append(names, name)
+			if results.Opening.IsValid() {
 				s.Insert(field.Type.Pos(), name+" ")
 			} else {
 				s.Insert(field.Type.Pos(), "("+name+" ")
