@@ -13,17 +13,17 @@ import (
 // map that outlives the messages, a goroutine that has to wait.
 func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
 	type place struct{ site, allocator, how string }
-	places := make(map[place][]*Chain) // merges callers, which may vary between runs too
+	places := make(map[place][]*Chain) // a place merges all callers, because they may vary between runs too
 	for i := range r.Chains {
 		if c := &r.Chains[i]; c.kind() == event.Alloc && !c.Startup {
-			at := place{c.Frames[c.Site].source, c.Frames[c.allocator()].source, c.Frames[0].Symbol}
+			at := place{c.Frames[c.Site].source, c.Frames[c.allocatorIndex()].source, c.Frames[0].Symbol}
 			places[at] = append(places[at], c)
 		}
 	}
 	for _, chains := range places {
-		// Where the line's rate is no whole number, a caller that comes by with every message still counts.
+		// Where the line's rate is not a whole number, a caller whose own rate is whole still counts in full.
 		groups := [][]*Chain{chains}
-		if !rule.IsWholeRate(total(chains) / messages) {
+		if !rule.IsWholeRate(totalCount(chains) / messages) {
 			groups = [][]*Chain{nil, nil}
 			for _, c := range chains {
 				if rule.IsWholeRate(c.Count / messages) {
@@ -34,7 +34,7 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 			}
 		}
 		for _, group := range groups {
-			rate := total(group) / messages
+			rate := totalCount(group) / messages
 			for _, c := range group {
 				c.setSteady(rate, messages, inlinable)
 			}
@@ -42,14 +42,14 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 	}
 }
 
-func total(chains []*Chain) (count float64) {
+func totalCount(chains []*Chain) (count float64) {
 	for _, c := range chains {
 		count += c.Count
 	}
 	return count
 }
 
-// setSteady gives a chain its share of what is steady in the rate of its group.
+// setSteady sets c.Steady and c.SteadyBytes. rate is the allocations per message of the group that c belongs to.
 func (c *Chain) setSteady(rate, messages float64, inlinable map[string]bool) {
 	share := rule.SteadyRate(rate, c.refillsPool() || c.growsContainer()) / rate
 	c.SteadyBytes = share * c.Bytes
@@ -62,12 +62,12 @@ func (c *Chain) setSteady(rate, messages float64, inlinable map[string]bool) {
 	}
 }
 
-// allocator returns the innermost frame outside of the runtime.
-func (c *Chain) allocator() int {
+// allocatorIndex returns the index of the innermost frame outside of the runtime.
+func (c *Chain) allocatorIndex() int {
 	return max(0, slices.IndexFunc(c.Frames, func(f Frame) bool { return f.pkg != "runtime" && !strings.HasPrefix(f.pkg, "internal/runtime/") }))
 }
 
-// refillsPool reports whether the allocation is a miss of a sync.Pool or of one of the runtime's.
+// refillsPool reports whether the allocation is a miss of a sync.Pool or of one of the runtime's pools.
 func (c *Chain) refillsPool() bool {
 	return slices.ContainsFunc(c.Frames, func(f Frame) bool {
 		return strings.HasPrefix(f.Symbol, "sync.(*Pool).") || f.Symbol == "runtime.acquireSudog" || f.Symbol == "runtime.newdefer"
@@ -82,11 +82,11 @@ func (c *Chain) growsContainer() bool {
 }
 
 // isOwnAllocation reports whether own code allocates, by itself or through the standard library.
-// What a function allocates that tracing has kept from being inlined might otherwise be on the stack.
+// It excludes functions that tracing has kept from being inlined, whose values might otherwise be on the stack.
 func (c *Chain) isOwnAllocation(inlinable map[string]bool) bool {
-	fixedSize := c.allocator() == 0 || c.Frames[0].Symbol == "runtime.newobject" || c.Frames[0].Symbol == "runtime.makeslice"
-	if fixedSize && inlinable[plainSymbol(c.Frames[c.allocator()])] {
+	fixedSize := c.allocatorIndex() == 0 || c.Frames[0].Symbol == "runtime.newobject" || c.Frames[0].Symbol == "runtime.makeslice"
+	if fixedSize && inlinable[plainSymbol(c.Frames[c.allocatorIndex()])] {
 		return false
 	}
-	return !c.Library && !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !f.standard() })
+	return !c.Library && !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !f.isStandard() })
 }

@@ -7,12 +7,16 @@
 // Nothing here gives a verdict, and the thresholds for start-up and steady work are in package
 // internal/evidence/rule. Package verdict turns a [Trace] into a record.
 //
+// A chain ([Chain]) is one call stack with the totals of its events. Own code is that of the main module and of
+// modules in local directories. A cost is an allocation or a system call. A window is a period whose events the
+// recorder has counted together, and its clock ticks with each declared message.
+//
 // # Start-up work
 //
-// The growth of a buffer that accumulates all messages is start-up. With --per, b.Loop or a loop to b.N
-// in steps of 1, so is a call stack that does not run after the first quarter of the messages. With
-// b.N, so is what does not grow with it, measured against the run with b.N = 1. Work that grows with
-// b.N is never start-up. Periodic work, a late initialization and a shutdown count like other work.
+// Start-up work does not recur with the messages. The growth of a buffer that accumulates all messages is start-up.
+// With --per, b.Loop or a loop to b.N in steps of 1, so is a call stack that does not run after the first quarter of
+// the messages. With b.N, so is work that does not grow with b.N, measured against the run with b.N = 1. Work that
+// grows with b.N is never start-up. Periodic work, a late initialization and a shutdown count like other work.
 //
 // # Steady allocations
 //
@@ -27,5 +31,5 @@
 // goroutine or on the same memory. It must affect a tenth of the messages. A goroutine outside the
 // --per function or the benchmark's loop is taken to work on the latest message.
 //
-// Work that is repeated on a copy in another goroutine is no finding, because it could be another node's.
+// Work that is repeated on a copy in another goroutine is not reported, because it could be another node's.
 package analysis

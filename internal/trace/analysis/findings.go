@@ -10,16 +10,16 @@ import (
 // findings collects the redundant work of one run.
 type findings struct {
 	all   []Finding
-	index map[Finding]int // by a finding without numbers
+	index map[Finding]int // position in all, by the finding with its numbers at 0
 }
 
-// add joins findings about the same two lines, whichever of them came first.
+// add adds the numbers to the finding f. Repeats at the same two lines are one finding, whichever line ran first.
 func (all *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64) {
-	turned := f
-	turned.At, turned.Other = f.Other, f.At
+	swapped := f
+	swapped.At, swapped.Other = f.Other, f.At
 	i, known := all.index[f]
 	if !known && f.Kind == Repeated {
-		i, known = all.index[turned]
+		i, known = all.index[swapped]
 	}
 	if !known {
 		i = len(all.all)
@@ -29,9 +29,9 @@ func (all *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64
 	sum.Count, sum.Bytes, sum.Seconds, sum.SameGoroutine = sum.Count+count, sum.Bytes+bytes, sum.Seconds+seconds, sum.SameGoroutine+sameGoroutine
 }
 
-// findingsOf returns the redundant work of a run. numbered is its window if the recorder knew
-// where each message began, and otherwise nil.
-func (f *file) findingsOf(r *Run, numbered *window) []Finding {
+// findingsOf returns the redundant work of a run. repeatsWindow is the run's window if the recorder knew
+// where each message began. Otherwise it is nil, and repeats are not looked for.
+func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 	found := findings{index: make(map[Finding]int)}
 	for _, c := range r.Chains {
 		if c.kind() != event.Decode || c.Startup {
@@ -41,34 +41,35 @@ func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 			found.add(Finding{Kind: OneField, Event: c.Event, Codec: c.Codec, At: c.Frames[c.Site].Location, Field: field}, c.Count, c.Bytes, c.Seconds, 0)
 		}
 	}
-	if numbered != nil {
+	if repeatsWindow != nil {
 		recurs := make(map[string]bool)
 		for _, c := range r.Chains {
 			if !c.Startup && !c.isCost() {
 				recurs[c.key()] = true
 			}
 		}
-		repeats := slices.DeleteFunc(slices.Clone(numbered.counters), func(c counter) bool {
+		repeats := slices.DeleteFunc(slices.Clone(repeatsWindow.counters), func(c counter) bool {
 			return c.earlier == nil || f.resolve(c.stack) == nil || f.resolve(c.earlier) == nil || !recurs[c.stack.chain.key()]
 		})
-		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) }) // the usual order names the pair
+		// The more frequent order of two lines decides which of them is At.
+		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) })
 		for _, c := range repeats {
 			later, earlier := c.stack.chain, c.earlier.chain
-			if servesOnly(later, event.Verify, event.Sign, r.Chains) && servesOnly(earlier, event.Sign, event.Verify, r.Chains) {
-				continue // a check must encode and hash for itself
+			if leadsOnlyTo(later, event.Verify, event.Sign, r.Chains) && leadsOnlyTo(earlier, event.Sign, event.Verify, r.Chains) {
+				continue // verifying a signature must redo the signer's encode and hash
 			}
 			finding := Finding{Kind: Repeated, Event: later.Event, Codec: later.Codec, Did: earlier.Event, Library: later.Library && earlier.Library}
 			if later.kind() == event.Encode {
 				finding.Kind = Reencoded
 			}
-			finding.At, finding.Other = fork(later, earlier)
-			if at, other := later.Frames[later.inLibrary], earlier.Frames[earlier.inLibrary]; finding.At == finding.Other && at.source != other.source {
+			finding.At, finding.Other = divergingLines(later, earlier)
+			if at, other := later.Frames[later.librarySite], earlier.Frames[earlier.librarySite]; finding.At == finding.Other && at.source != other.source {
 				finding.At, finding.Other, finding.Library = at.Location, other.Location, true // within one call of a library
 			}
 			found.add(finding, c.events, c.bytes, c.nanos/1e9, map[bool]float64{true: c.events}[c.sameGoroutine])
 		}
 	}
-	all := slices.DeleteFunc(found.all, func(f Finding) bool { return f.Count < rare*float64(max(r.Messages, r.Estimated, 1)) })
+	all := slices.DeleteFunc(found.all, func(f Finding) bool { return f.Count < minEventsPerMessage*float64(max(r.Messages, r.Estimated, 1)) })
 	for i := range all {
 		f, messages := &all[i], float64(max(r.Messages, 1))
 		f.SameGoroutine /= f.Count
@@ -78,9 +79,9 @@ func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 	return all
 }
 
-// servesOnly reports whether the innermost function of a chain that leads to either of two events
-// leads to the first alone.
-func servesOnly(c *Chain, kind, other event.Kind, chains []Chain) bool {
+// leadsOnlyTo reports whether the work of c is done for events of kind, and not for events of other. The innermost
+// caller in c that also appears in a chain of either kind decides.
+func leadsOnlyTo(c *Chain, kind, other event.Kind, chains []Chain) bool {
 	leadsTo := func(f Frame, k event.Kind) bool {
 		return slices.ContainsFunc(chains, func(c Chain) bool {
 			return c.kind() == k && slices.ContainsFunc(c.Frames, func(caller Frame) bool { return caller.Symbol == f.Symbol })
@@ -94,9 +95,9 @@ func servesOnly(c *Chain, kind, other event.Kind, chains []Chain) bool {
 	return false
 }
 
-// fork returns the innermost lines of own code in which two chains differ: a shared helper is
+// divergingLines returns the innermost lines of own code in which two chains differ, because a shared helper is
 // not where the work is repeated.
-func fork(a, b *Chain) (Location, Location) {
+func divergingLines(a, b *Chain) (Location, Location) {
 	own := func(c *Chain) []Frame {
 		return slices.DeleteFunc(slices.Clone(c.Frames[c.Site:]), func(f Frame) bool { return !f.Own && !c.Library })
 	}
@@ -109,7 +110,7 @@ func fork(a, b *Chain) (Location, Location) {
 	return x[0].Location, y[0].Location
 }
 
-// compareFindings puts the most expensive first, and last what happens within libraries.
+// compareFindings orders findings by cost, the most expensive first. Those within libraries come last.
 func compareFindings(a, b Finding) int {
 	if a.Library != b.Library {
 		return map[bool]int{false: -1, true: 1}[a.Library]

@@ -6,11 +6,11 @@ import (
 )
 
 // Format 4 counts more than format 3, and that changes other figures too: an old event may become a part
-// of a new one, and the size of a message decides the steady counts. So a run is not compared with an
-// earlier format by subtracting events. The file is analyzed again, without what format 3 lacked.
+// of a new one, and the size of a message decides the steady counts. So subtracting the new events would not make a
+// run comparable with one of an earlier format. Instead the file is analyzed again, without what format 3 lacked.
 
-// addFormatThree sets [Run.FormatThree] of the runs that have reached newly counted code. It alters f,
-// and must be the last use of it.
+// addFormatThree sets [Run.FormatThree] of the runs that have reached code which only format 4 counts. It alters f,
+// so f must not be used afterwards.
 func (f *file) addFormatThree(t *Trace) {
 	if !f.hasWorkSinceFour() {
 		return
@@ -19,7 +19,7 @@ func (f *file) addFormatThree(t *Trace) {
 	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return f.notes.rolesSinceFour[key] })
 	maps.DeleteFunc(f.notes.generated, func(name string, _ bool) bool { return f.notes.generatedSinceFour[name] })
 	for _, s := range f.stacks {
-		s.chain, s.part = nil, false
+		s.chain, s.isExcluded = nil, false
 	}
 	for i, old := range f.analyze().Runs {
 		if r := &t.Runs[i]; !slices.EqualFunc(r.Chains, old.Chains, isSameWork) {

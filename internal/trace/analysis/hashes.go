@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// dropWrappingHashes finds the types that have the shape of a hash and pass their input on to another
-// one. The inner hashes count in their place, so that a second one is seen. Call it before any stack is resolved.
+// dropWrappingHashes excludes the types that have the methods of a hash and pass their input on to another hash. The
+// inner hashes count in their place, so that a second inner hash is noticed. Call it before any stack is resolved.
 func (f *file) dropWrappingHashes() {
 	wrapping := make(map[string]bool) // by type
 	for _, s := range f.stacks {
@@ -19,19 +19,20 @@ func (f *file) dropWrappingHashes() {
 		}
 		for _, frame := range f.framesOf(s, &Chain{Event: s.label.event}) {
 			symbol := plainSymbol(frame)
-			if f.isShapedHash(s.label.event, symbol) && typeOf(symbol) != typeOf(s.label.symbol) {
+			if f.isHashByShape(s.label.event, symbol) && typeOf(symbol) != typeOf(s.label.symbol) {
 				wrapping[typeOf(symbol)] = true
 			}
 		}
 	}
-	wraps := func(kind, symbol string) bool { return f.isShapedHash(kind, symbol) && wrapping[typeOf(symbol)] }
+	wraps := func(kind, symbol string) bool { return f.isHashByShape(kind, symbol) && wrapping[typeOf(symbol)] }
 	for _, s := range f.stacks {
-		s.part = wraps(s.label.event, s.label.symbol)
+		s.isExcluded = wraps(s.label.event, s.label.symbol)
 	}
 	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return wraps(key[0], key[1]) })
 }
 
-func (f *file) isShapedHash(kind, symbol string) bool {
+// isHashByShape reports whether a function is a hash that no event names, and that is recognized by its methods.
+func (f *file) isHashByShape(kind, symbol string) bool {
 	return event.Of(kind) == event.Hash && f.notes.rolesSinceFour[[2]string{kind, symbol}]
 }
 

@@ -167,7 +167,7 @@ func FuzzRead(f *testing.F) {
 		}
 		for _, run := range trace.Runs {
 			for _, c := range run.Chains {
-				if site := c.Frames[c.Site]; site.Function == "" || site.Function != word(site.Function) || !slices.Contains(allEvents, c.Event) {
+				if site := c.Frames[c.Site]; site.Function == "" || site.Function != asWord(site.Function) || !slices.Contains(allEvents, c.Event) {
 					t.Errorf("a chain has the event %q at %q", c.Event, site.Function)
 				}
 			}

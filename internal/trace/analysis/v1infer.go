@@ -248,7 +248,7 @@ func (s *v1Site) findCaller() {
 			s.caller, s.library = i, false
 			return
 		}
-		if s.caller == 0 && !f.standard() && f.pkg != s.frames[0].pkg {
+		if s.caller == 0 && !f.isStandard() && f.pkg != s.frames[0].pkg {
 			s.caller = i
 		}
 	}
@@ -296,7 +296,7 @@ func tellApart(sites []*v1Site, messages float64) {
 			for moved := count > 1.05*messages && len(shared) > 1; moved; {
 				callers := make(map[string]bool)
 				for i, s := range shared {
-					next := slices.IndexFunc(s.frames[at[i]+1:], func(f Frame) bool { return f.Own || s.library && !f.standard() })
+					next := slices.IndexFunc(s.frames[at[i]+1:], func(f Frame) bool { return f.Own || s.library && !f.isStandard() })
 					if next < 0 {
 						moved = false
 						break

@@ -10,6 +10,10 @@
 //   - Instrumented packages call the exported functions without importing anything, so their
 //     signatures have only predeclared types.
 //
-// Memory is bounded: [MaxSize] of file, and about 4 MiB of tables. An event that finds no room
+// Memory is bounded: [MaxSize] for the file, and about 4 MiB for tables. An event that finds no room
 // is counted as lost. format.go describes the file.
+//
+// An event is one decode, encode, hash, copy or similar work on some bytes. A counter is the record that adds up the
+// events of one call stack in one window, which is a period of the run. A repeat is an event that redoes earlier work
+// on the same message. Own code is the source of the traced program's own modules.
 package recorder

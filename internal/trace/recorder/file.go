@@ -2,30 +2,30 @@ package recorder
 
 import "unsafe"
 
-// growth is the step in which the file grows, in bytes.
-const growth = 32 << 10
+// growthBytes is the step in which the file grows.
+const growthBytes = 32 << 10
 
 var (
-	words      []uint64 // the mapping; nil before Start
-	backed     uint64   // words that the file has
-	descriptor uintptr
-	locked     uint64
-	zeros      [growth]byte
-	earlyNotes []string // of packages that are initialized before Start
-	onlyTotals bool
+	words       []uint64 // the mapped trace file; nil before Start
+	backedWords uint64   // how many of words the file is long enough for
+	descriptor  uintptr
+	locked      uint64 // the spin lock for appending; see acquire
+	zeros       [growthBytes]byte
+	earlyNotes  []string // notes from packages that are initialized before Start
+	onlyTotals  bool
 )
 
-// OnlyTotals makes the trace one of the whole process, without copies and allocations, which are most of the
-// cost of recording. Call it before [Start].
+// OnlyTotals makes the recorder count only totals of the whole process, and skip copies and allocations, which are
+// most of the cost of recording. Call it before [Start].
 func OnlyTotals() { onlyTotals = true }
 
 // Start begins to record into memory, which must be zero and aligned. The first size bytes are
 // usable, and writing to fd makes more of them usable. Events below minBytes are ignored. cpu
-// returns the CPU time of the process in nanoseconds, and exit is called when it exits.
+// returns the CPU time of the process in nanoseconds, and exit is called when the process exits.
 func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, exit func()) {
 	copy(memory, Magic)
 	words = unsafe.Slice((*uint64)(unsafe.Pointer(&memory[0])), len(memory)/8)
-	backed, descriptor, minimum, cpuTime = uint64(size/8), fd, minBytes, cpu
+	backedWords, descriptor, minEventBytes, cpuTime = uint64(size/8), fd, minBytes, cpu
 	words[HeaderOrder] = 1
 	store(&words[HeaderUsed], HeaderWords)
 	for _, text := range earlyNotes {
@@ -33,15 +33,15 @@ func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, 
 	}
 	earlyNotes = nil
 	if !onlyTotals && countAllocations() {
-		allocations = 1
+		allocationsCounted = 1
 	}
-	open(ProcessWindow, "")
+	openWindow(ProcessWindow, "")
 	if !onlyTotals && movesAreCounted() {
 		words[HeaderCopies] = 1
 	}
 	resume()
 	onExit(exit)
-	onExit(chargeCPU) // runs first
+	onExit(chargeCPU) // exit hooks run in reverse order, so this one runs first
 }
 
 // Used returns how many bytes of the memory hold the trace.
@@ -53,11 +53,11 @@ func Note(text string) {
 		earlyNotes = append(earlyNotes, text)
 		return
 	}
-	write(NoteRecord, nil, text)
+	writeRecord(NoteRecord, nil, text)
 }
 
-// write appends a record from a goroutine's stack, and returns its index or 0.
-func write(kind uint64, numbers []uint64, text string) (at uint64) {
+// writeRecord is appendRecord for callers on a goroutine's stack, and takes the lock. It counts a failure as lost.
+func writeRecord(kind uint64, numbers []uint64, text string) (at uint64) {
 	systemstack(func() {
 		acquire()
 		at = appendRecord(kind, numbers, text, "")
@@ -69,8 +69,8 @@ func write(kind uint64, numbers []uint64, text string) (at uint64) {
 	return at
 }
 
-// acquire takes the lock for appending. Its holder is on the system stack and is never
-// preempted, so waiting for it is short.
+// acquire takes the spin lock for appending. The holder is on the system stack and is never
+// preempted, so the wait is short.
 func acquire() {
 	for !swapIf(&locked, 0, 1) {
 		yield()
@@ -83,33 +83,33 @@ func release() { store(&locked, 0) }
 func appendRecord(kind uint64, numbers []uint64, first, second string) uint64 {
 	first, second = first[:min(len(first), MaxText)], second[:min(len(second), MaxText)]
 	at := words[HeaderUsed]
-	texts := at + 1 + uint64(len(numbers))
-	end := texts + uint64(len(first)+len(second)+7)/8
+	textStart := at + 1 + uint64(len(numbers))
+	end := textStart + uint64(len(first)+len(second)+7)/8
 	if !reserve(end) {
 		return 0
 	}
 	words[at] = kind | uint64(len(numbers))<<NumbersShift | uint64(len(first))<<FirstShift | uint64(len(second))<<SecondShift
 	copy(words[at+1:], numbers)
-	if end > texts {
-		text := unsafe.Slice((*byte)(unsafe.Pointer(&words[texts])), len(first)+len(second))
+	if end > textStart {
+		text := unsafe.Slice((*byte)(unsafe.Pointer(&words[textStart])), len(first)+len(second))
 		copy(text[copy(text, first):], second)
 	}
 	store(&words[HeaderUsed], end) // a reader sees whole records only
 	return at
 }
 
-// reserve makes the words below end usable. It writes zeros instead of truncating: on a full
-// disk, touching a hole of the mapping would kill the program.
+// reserve makes the words below end usable, and reports whether it could. It extends the file by writing zeros
+// instead of truncating: on a full disk, touching a hole of the mapping would kill the program.
 func reserve(end uint64) bool {
 	if end > uint64(len(words)) {
 		return false
 	}
-	for backed < end {
+	for backedWords < end {
 		n := writeTo(descriptor, zeros[:])
 		if n <= 0 {
 			return false
 		}
-		backed += uint64(n) / 8
+		backedWords += uint64(n) / 8
 	}
 	return true
 }

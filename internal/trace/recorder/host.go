@@ -21,17 +21,17 @@ func store(p *uint64, v uint64)            { atomic.StoreUint64(p, v) }
 func add(p *uint64, n uint64) uint64       { return atomic.AddUint64(p, n) }
 func swapIf(p *uint64, old, v uint64) bool { return atomic.CompareAndSwapUint64(p, old, v) }
 
-// yield lets another thread run, and reschedule another goroutine.
+// yield lets another thread run. reschedule lets another goroutine run.
 func yield()      { runtime.Gosched() }
 func reschedule() { runtime.Gosched() }
 
 // systemstack runs f where it is not preempted, and where its own copies are not counted.
-// It has the runtime's name because the compiler wants that called directly.
+// It has the name of the runtime's function, because the compiler requires that one to be called directly.
 func systemstack(f func()) { f() }
 
 var epoch = time.Now().Add(-time.Second)
 
-// clock returns monotonic nanoseconds, above 1.
+// clock returns monotonic nanoseconds. The result is above 1, because 0 and untimed have special meanings.
 func clock() int64 { return int64(time.Since(epoch)) }
 
 // exitHooks run in reverse order when the process exits.
@@ -61,7 +61,8 @@ func callStack(pcs *[maxDepth]uint64) int {
 	return n
 }
 
-// frameAt returns the i-th call at a return address, from the innermost, or no function.
+// frameAt returns the i-th of the calls that are inlined at a return address, from the innermost. function is "" if
+// there is no such call.
 func frameAt(pc uintptr, i int) (function, file string, line int) {
 	if i > 0 { // runtime.Callers has an address for each inlined call
 		return "", "", 0
@@ -121,7 +122,7 @@ func identityOf(pointer any) uint64 {
 
 func typeName(value any) string { return reflect.TypeOf(value).String() }
 
-// writeTo returns how many bytes it wrote.
+// writeTo writes data to fd, and returns how many bytes it wrote.
 func writeTo(fd uintptr, data []byte) int { return callWrite(syscall.Write, fd, data) }
 
 // callWrite converts fd to the type that the operating system wants.

@@ -21,9 +21,9 @@ func start(t *testing.T, size int) {
 
 func startWith(t *testing.T, size, usable int, fd uintptr) {
 	t.Helper()
-	words, current, recording, phase, candidate, callsOpen, slotsUsed, exitHooks = nil, 0, 0, 0, 0, 0, 0, nil
+	words, currentWindow, recording, phase, candidateWindow, callsOpen, slotsUsed, exitHooks = nil, 0, 0, 0, 0, 0, 0, nil
 	clear(slots[:])
-	clear(recent[:])
+	clear(recentWork[:])
 	locals.Clear()
 	memory := make([]uint64, size/8)
 	Start(unsafe.Slice((*byte)(unsafe.Pointer(&memory[0])), size), usable, fd, 64, clock, func() {})
@@ -84,7 +84,7 @@ func TestMinimumSize(t *testing.T) {
 }
 
 func TestOnlyTotals(t *testing.T) {
-	allocations, minimumMove = 0, never
+	allocationsCounted, minimumMove = 0, never
 	OnlyTotals()
 	t.Cleanup(func() { onlyTotals = false })
 	start(t, 1<<20)
@@ -203,13 +203,13 @@ func TestEviction(t *testing.T) {
 	start(t, 1<<20)
 	Call()
 	wire, used := make([]byte, 64), 0
-	for i := range 4 * len(recent) {
+	for i := range 4 * len(recentWork) {
 		wire[0], wire[1], wire[2] = byte(i), byte(i>>8), byte(i>>16)
 		if event("decode", Decode, wire, 0); i == 0 {
 			used = Used()
 		}
 	}
-	expect(t, map[string][2]uint64{"decode": {uint64(4 * len(recent)), uint64(4 * 64 * len(recent))}})
+	expect(t, map[string][2]uint64{"decode": {uint64(4 * len(recentWork)), uint64(4 * 64 * len(recentWork))}})
 	if Used() != used {
 		t.Errorf("the trace grew from %d to %d bytes", used, Used())
 	}
@@ -325,7 +325,7 @@ func TestFileGrowsBeforeItIsTouched(t *testing.T) {
 	startWith(t, MaxSize, 8*HeaderWords, f.Fd())
 	tree(10)
 	info, err := f.Stat()
-	if grown := int(info.Size()) + 8*HeaderWords; err != nil || grown < Used() || grown > Used()+growth {
+	if grown := int(info.Size()) + 8*HeaderWords; err != nil || grown < Used() || grown > Used()+growthBytes {
 		t.Errorf("the file has %d bytes for a trace of %d: %v", grown, Used(), err)
 	}
 }
@@ -365,7 +365,7 @@ func TestUnreadOfChangingBuffer(t *testing.T) {
 
 func TestAllocationsYieldTheLastRoom(t *testing.T) {
 	start(t, 1<<16)
-	for i := 0; words[current+WindowAllocations] == 1; i++ {
+	for i := 0; words[currentWindow+WindowAllocations] == 1; i++ {
 		if i > 1000 {
 			t.Fatal("allocations are still counted")
 		}
@@ -389,9 +389,9 @@ func TestRunningChecksum(t *testing.T) {
 
 func TestLineOf(t *testing.T) {
 	ownFiles = nil
-	file := OwnFile("one\n\nthree\n" + strings.Repeat("x", 2*maxLine))
+	file := OwnFile("one\n\nthree\n" + strings.Repeat("x", 2*maxLineBytes))
 	got := []string{lineOf(file, 1), lineOf(file, 2), lineOf(file, 3), lineOf(file, 4), lineOf(file, 5), lineOf("other.go", 1)}
-	if want := []string{"one", "", "three", strings.Repeat("x", maxLine), "", ""}; !slices.Equal(got, want) || filepath.Base(file) != "recorder_test.go" {
+	if want := []string{"one", "", "three", strings.Repeat("x", maxLineBytes), "", ""}; !slices.Equal(got, want) || filepath.Base(file) != "recorder_test.go" {
 		t.Errorf("%s has the lines %q", file, got)
 	}
 }

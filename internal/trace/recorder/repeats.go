@@ -2,23 +2,23 @@ package recorder
 
 import "unsafe"
 
-// recent remembers which stack last did some work. An entry has a part of the work's key above
-// stackBits, and the stack below. Collisions overwrite, which only loses findings. [work.advancesCursor]
-// keeps lengths in the same table.
-var recent [1 << 14]uint64
+// recentWork remembers which stack last did some work. An entry has the high bits of the work's key above
+// stackBits, and the stack's index below. Collisions overwrite, which only loses findings. [work.advancesCursor]
+// keeps lengths in the same table, and [EndUpdate] keeps counters.
+var recentWork [1 << 14]uint64
 
 const stackBits = 23 // enough for an index into MaxSize
 
 // work is a finished event that may repeat an earlier one.
 type work struct {
 	counter uint64
-	memory  uint64 // address of its input
+	address uint64 // where the input begins
 	bytes   int
 	nanos   int64
 }
 
-// keys returns what an earlier event must share with this one: message, input, and either
-// goroutine or memory. A goroutine outside of any message is taken to work on the latest.
+// keys returns the keys under which recentWork has an earlier event that w repeats. Both must share the message, the
+// input, and either the goroutine or the address. A goroutine outside of any message is taken to work on the latest.
 func (w work) keys(input uint64) (sameGoroutine, sameMemory uint64) {
 	g := goroutine()
 	message := g.message
@@ -26,56 +26,57 @@ func (w work) keys(input uint64) (sameGoroutine, sameMemory uint64) {
 		message = load(&words[HeaderClock])
 	}
 	key := mix(input, message)
-	return mix(mix(key, g.id), 1), mix(mix(key, w.memory), 2)
+	return mix(mix(key, g.id), 1), mix(mix(key, w.address), 2)
 }
 
-// remember notes the work, unless it repeats earlier work.
+// remember enters w into recentWork. If w repeats earlier work, it is counted as a repeat instead.
 func (w work) remember(input uint64) {
-	if w.repeats(input) {
+	if w.countIfRepeat(input) {
 		return
 	}
 	stack := words[w.counter+CounterStack]
 	sameGoroutine, sameMemory := w.keys(input)
-	store(entry(sameGoroutine), sameGoroutine>>stackBits<<stackBits|stack)
-	store(entry(sameMemory), sameMemory>>stackBits<<stackBits|stack)
+	store(recentEntry(sameGoroutine), sameGoroutine>>stackBits<<stackBits|stack)
+	store(recentEntry(sameMemory), sameMemory>>stackBits<<stackBits|stack)
 }
 
-// repeats reports whether the work was done before, and counts it as a repeat if so.
-func (w work) repeats(input uint64) bool {
+// countIfRepeat reports whether the work was done before, and counts it as a repeat if so.
+func (w work) countIfRepeat(input uint64) bool {
 	stack, window := words[w.counter+CounterStack], load(&words[w.counter+CounterWindow])
 	sameGoroutine, sameMemory := w.keys(input)
 	earlier := recall(sameGoroutine)<<1 | 1
 	if earlier == 1 {
 		earlier = recall(sameMemory) << 1
 	}
-	// Outside of a message, the same stack is more likely at the next of two equal messages.
+	// Outside of a message, equal work at the same stack is more likely a second, equal message than a repeat.
 	if earlier == 0 || earlier>>1 == stack && goroutine().message == 0 {
 		return false
 	}
 	key := mix(mix(0, stack), earlier) | 1
-	counter := cached(key, window)
+	counter := cachedCounter(key, window)
 	if counter == 0 {
 		systemstack(func() {
 			acquire()
-			counter = renew(key, stack, window, earlier)
+			counter = ensureCounter(key, stack, window, earlier)
 			release()
 		})
 	}
 	if counter != 0 {
 		count(counter, 1, w.bytes)
-		charge(counter, w.bytes, w.nanos)
+		addTime(counter, w.bytes, w.nanos)
 	}
 	return true
 }
 
-// advancesCursor reports whether the input is the rest of a large buffer that the same stack has had more of:
+// advancesCursor reports whether the input is the tail of a large buffer of which the same stack has already had a
+// longer tail:
 //
 //	for len(rest) > 0 {
 //		rest = sample.Unmarshal(rest)
 //	}
 //
 // Each call reads only the start of its input, so fingerprints of all of them would take quadratic time.
-// The first call still shows a repeat of the loop.
+// The first call is still fingerprinted, so a repeat of the whole loop is found.
 func (w work) advancesCursor() bool {
 	const (
 		largeInput = 4 << 10 // bytes; a fingerprint of fewer costs less than counting the event
@@ -85,20 +86,20 @@ func (w work) advancesCursor() bool {
 		return false
 	}
 	length := uint64(w.bytes)
-	key := mix(mix(0, words[w.counter+CounterStack]), w.memory+length)
-	longest := load(entry(key))
+	key := mix(mix(0, words[w.counter+CounterStack]), w.address+length)
+	longest := load(recentEntry(key))
 	if longest>>lengthBits == key>>lengthBits && length < longest&(1<<lengthBits-1) {
 		return true
 	}
-	store(entry(key), key>>lengthBits<<lengthBits|length)
+	store(recentEntry(key), key>>lengthBits<<lengthBits|length)
 	return false
 }
 
-func entry(key uint64) *uint64 { return &recent[key%uint64(len(recent))] }
+func recentEntry(key uint64) *uint64 { return &recentWork[key%uint64(len(recentWork))] }
 
-// recall returns the stack that is remembered for a key, or 0.
+// recall returns the stack or counter that recentWork has for key, or 0.
 func recall(key uint64) uint64 {
-	if e := load(entry(key)); e>>stackBits == key>>stackBits {
+	if e := load(recentEntry(key)); e>>stackBits == key>>stackBits {
 		return e & (1<<stackBits - 1)
 	}
 	return 0

@@ -1,8 +1,8 @@
 package recorder
 
 const (
-	maxDepth  = 96      // physical frames of a stack
-	slotCount = 1 << 18 // for stacks, program counters and pairs of repeats
+	maxDepth  = 96      // frames of a stack, without inlined calls
+	slotCount = 1 << 18 // size of the hash table for stacks, program counters, and the pairs of stacks of repeats
 	maxProbes = 64
 )
 
@@ -23,8 +23,8 @@ func Move(n int) {
 
 // Allocate counts a heap allocation of n bytes by the current goroutine. It runs on the system stack.
 //
-// Allocations have far more call stacks than all other events. When the trace fills up they yield
-// the remaining room: the window stops counting them, and the other events stay complete.
+// Allocations have far more call stacks than all other events. When the trace fills up, the window
+// stops counting allocations, so that the other events get the remaining room and stay complete.
 func Allocate(n int) {
 	window := load(&recording)
 	if window == 0 || load(&words[window+WindowAllocations]) == 0 {
@@ -44,7 +44,7 @@ func counterHere(label, variant string) (counter uint64) {
 }
 
 // counterOfStack returns the counter of the goroutine's call stack in the current window, or 0
-// if nothing is recorded now or there is no room. A stack implies its label.
+// if nothing is being recorded or there is no room. The key omits label, because the call stack implies it.
 func counterOfStack(label, variant string) uint64 {
 	window := load(&recording)
 	if window == 0 {
@@ -53,7 +53,7 @@ func counterOfStack(label, variant string) uint64 {
 	var buffer [maxDepth]uint64
 	pcs := buffer[:callStack(&buffer)]
 	key := keyOf(pcs, variant)
-	if counter := cached(key, window); counter != 0 {
+	if counter := cachedCounter(key, window); counter != 0 {
 		return counter
 	}
 	acquire()
@@ -66,10 +66,10 @@ func counterOfStack(label, variant string) uint64 {
 		stack := uint64(0)
 		if s.key == key {
 			stack = words[s.counter+CounterStack]
-		} else if describe(pcs) {
+		} else if appendFrames(pcs) {
 			stack = appendRecord(StackRecord, pcs, label, variant)
 		}
-		counter = renew(key, stack, window, 0)
+		counter = ensureCounter(key, stack, window, 0)
 	}
 	release()
 	if counter == 0 {
@@ -78,8 +78,8 @@ func counterOfStack(label, variant string) uint64 {
 	return counter
 }
 
-// cached returns the counter of a key in a window, or 0 if it has none yet.
-func cached(key, window uint64) uint64 {
+// cachedCounter returns the counter of a key in a window, or 0 if the key has none there yet.
+func cachedCounter(key, window uint64) uint64 {
 	if s := slotFor(key); s != nil && load(&s.key) == key {
 		if counter := load(&s.counter); load(&words[counter+CounterWindow]) == window {
 			return counter
@@ -88,9 +88,9 @@ func cached(key, window uint64) uint64 {
 	return 0
 }
 
-// renew is cached, but appends a missing counter. It needs the lock.
-func renew(key, stack, window, earlier uint64) uint64 {
-	if counter := cached(key, window); counter != 0 {
+// ensureCounter is like cachedCounter, but creates a missing counter. It needs the lock.
+func ensureCounter(key, stack, window, earlier uint64) uint64 {
+	if counter := cachedCounter(key, window); counter != 0 {
 		return counter
 	}
 	s := slotFor(key)
@@ -99,7 +99,8 @@ func renew(key, stack, window, earlier uint64) uint64 {
 	}
 	now := load(&words[HeaderClock])
 	numbers := []uint64{stack, window, earlier, 0, 0, 0, now, now}
-	// Each run of a benchmark repeats its set-up, which may have thousands of stacks.
+	// Reuse the counter of a discarded window: each run of a benchmark repeats its set-up, which may have thousands
+	// of stacks.
 	if old := s.counter; s.key == key && load(&words[words[old+CounterWindow]+WindowDiscarded]) != 0 {
 		for i := CounterEvents; i <= CounterLast; i++ {
 			store(&words[old+uint64(i)], numbers[i-1])
@@ -115,9 +116,9 @@ func renew(key, stack, window, earlier uint64) uint64 {
 	return counter
 }
 
-// describe appends the frames of program counters that are new to the trace. Names are
-// resolved now because the executable may be gone when the trace is read. It needs the lock.
-func describe(pcs []uint64) bool {
+// appendFrames appends the frames of program counters that are new to the trace, and reports whether they fit. Names
+// are resolved here because the executable may be gone when the trace is read. It needs the lock.
+func appendFrames(pcs []uint64) bool {
 	for _, pc := range pcs {
 		key := mix(mix(0, ^pc), pc) | 1
 		s := slotFor(key)
@@ -162,7 +163,7 @@ func (s *slot) claim(key uint64) {
 	}
 }
 
-// withoutRecursion keeps the innermost occurrence of each program counter.
+// withoutRecursion keeps only the innermost occurrence of each program counter. It overwrites pcs.
 func withoutRecursion(pcs []uint64) []uint64 {
 	kept := 0
 next:
@@ -178,7 +179,7 @@ next:
 	return pcs[:kept]
 }
 
-// keyOf is never 0, which marks a free slot.
+// keyOf returns the key of a stack in slots. The key is never 0, which marks a free slot.
 func keyOf(pcs []uint64, variant string) uint64 {
 	key := mix(0, uint64(len(variant)))
 	for _, pc := range pcs {
@@ -201,12 +202,12 @@ func count(counter uint64, events, bytes int) {
 	}
 }
 
-// charge adds the time of work on some bytes to a counter. Work that takes more than 8 times as
-// long as usual has mostly waited, and is capped.
-func charge(counter uint64, bytes int, nanos int64) {
-	events, before := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
-	if events > 16 && before > 0 {
-		usual := max(before/float64(events), before/float64(max(1, load(&words[counter+CounterBytes])))*float64(bytes))
+// addTime adds the duration of work on some bytes to a counter. Work that takes more than 8 times as
+// long as usual has mostly waited, so its duration is capped.
+func addTime(counter uint64, bytes int, nanos int64) {
+	events, totalNanos := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
+	if events > 16 && totalNanos > 0 {
+		usual := max(totalNanos/float64(events), totalNanos/float64(max(1, load(&words[counter+CounterBytes])))*float64(bytes))
 		nanos = min(nanos, int64(8*usual))
 	}
 	add(&words[counter+CounterNanos], uint64(nanos))

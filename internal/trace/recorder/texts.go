@@ -8,10 +8,10 @@ type ownFile struct{ name, text string }
 
 var ownFiles []ownFile // written under the lock
 
-// maxLine is the number of bytes that are kept of a line.
-const maxLine = 400
+// maxLineBytes is how much of a source line the trace keeps.
+const maxLineBytes = 400
 
-// OwnFile takes the text of the file from which it is called, and returns that file's name.
+// OwnFile registers text as the source of the file from which it is called, and returns that file's name.
 // Packages call it while they are initialized, so never concurrently.
 func OwnFile(text string) (name string) {
 	name = callerFile()
@@ -36,7 +36,7 @@ func lineOf(file string, line int) string {
 				continue
 			}
 			if line--; line == 0 {
-				return f.text[start:min(i, start+maxLine)]
+				return f.text[start:min(i, start+maxLineBytes)]
 			}
 			start = i + 1
 		}

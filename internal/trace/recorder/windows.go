@@ -1,33 +1,34 @@
 package recorder
 
+// never is a minimum size that no event reaches.
 const never = int(^uint(0) >> 1)
 
 var (
-	current   uint64 // the open window; 0 between benchmarks
-	recording uint64 // the same, but 0 while a benchmark's timer is stopped
-	phase     uint64 // the kind of the latest window
-	candidate uint64 // window of a benchmark's last run, until it is reported or another one follows
-	callsOpen uint64 // 1 once a CallsWindow has been opened
-	cpuTime   func() int64
-	cpuSince  int64
+	currentWindow   uint64 // index of the open window's record; 0 between benchmarks
+	recording       uint64 // currentWindow, but 0 while a benchmark's timer is stopped
+	phase           uint64 // the kind of the latest window
+	candidateWindow uint64 // window of a benchmark's last run, until that run is reported or another one follows
+	callsOpen       uint64 // 1 once a CallsWindow has been opened
+	cpuTime         func() int64
+	cpuSince        int64 // cpuTime when recording resumed or chargeCPU last ran
 
-	allocations uint64 // 1 if the allocator calls Allocate
+	allocationsCounted uint64 // 1 if the allocator calls Allocate
 
-	minimum     = never // bytes of the smallest event
-	minimumMove = never // the same while recording; memmove reads it
+	minEventBytes = never
+	minimumMove   = never // minEventBytes while copies are being recorded; memmove reads it
 )
 
-// open begins a window.
-func open(kind uint64, name string) {
+// openWindow begins a window: a period whose events are counted together.
+func openWindow(kind uint64, name string) {
 	store(&phase, kind)
-	store(&current, write(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0, allocations}, name))
+	store(&currentWindow, writeRecord(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0, allocationsCounted}, name))
 }
 
 func resume() {
-	if window := load(&current); window != 0 && load(&recording) != window {
+	if window := load(&currentWindow); window != 0 && load(&recording) != window {
 		cpuSince = cpuTime()
 		if !onlyTotals {
-			minimumMove = minimum
+			minimumMove = minEventBytes
 		}
 		store(&recording, window)
 	}
@@ -57,7 +58,7 @@ func Call() (outer uint64) {
 	}
 	g.message = add(&words[HeaderClock], 1)
 	if add(&words[HeaderCalls], 1) == 1 {
-		open(CallsWindow, "")
+		openWindow(CallsWindow, "")
 		resume()
 		store(&callsOpen, 1)
 	}
@@ -67,7 +68,7 @@ func Call() (outer uint64) {
 	return outer
 }
 
-// Return ends the goroutine's message.
+// Return ends the goroutine's message, and goes back to the message outer, which [Call] has returned.
 func Return(outer uint64) { goroutine().message = outer }
 
 // Iteration begins a message of a benchmark.
@@ -77,7 +78,8 @@ func Iteration() {
 	}
 }
 
-// isBenchmark excludes the root of all benchmarks, and the unnamed ones of testing.Benchmark.
+// isBenchmark reports whether the recorder has started and name is that of a benchmark to record. That excludes the
+// root of all benchmarks, and the unnamed ones of testing.Benchmark.
 func isBenchmark(name string) bool {
 	const prefix = "Benchmark"
 	return words != nil && len(name) >= len(prefix) && name[:len(prefix)] == prefix
@@ -88,17 +90,17 @@ func ResetTimer(name string, running bool) {
 	if isBenchmark(name) {
 		pause()
 		if load(&phase) == BenchmarkWindow {
-			discard(load(&current))
+			discardWindow(load(&currentWindow))
 		}
-		discard(candidate)
-		candidate = 0
-		open(BenchmarkWindow, name)
+		discardWindow(candidateWindow)
+		candidateWindow = 0
+		openWindow(BenchmarkWindow, name)
 		SetTimer(name, running)
 	}
 }
 
-// discard frees the counters of a window.
-func discard(window uint64) {
+// discardWindow lets later windows reuse the counters of a window.
+func discardWindow(window uint64) {
 	if window != 0 {
 		store(&words[window+WindowDiscarded], 1)
 	}
@@ -115,7 +117,7 @@ func SetTimer(name string, running bool) {
 	}
 }
 
-// EndRun follows each call of a benchmark function. bytes is the argument of its SetBytes.
+// EndRun records the end of one call of a benchmark function. bytes is the argument of its SetBytes.
 func EndRun(name string, iterations int, bytes int64, failed, skipped bool) {
 	if !isBenchmark(name) {
 		return
@@ -127,17 +129,17 @@ func EndRun(name string, iterations int, bytes int64, failed, skipped bool) {
 		outcome = RunSkipped
 	}
 	pause()
-	write(RunRecord, []uint64{load(&current), uint64(iterations), outcome, load(&words[HeaderClock]), uint64(max(bytes, 0))}, name)
+	writeRecord(RunRecord, []uint64{load(&currentWindow), uint64(iterations), outcome, load(&words[HeaderClock]), uint64(max(bytes, 0))}, name)
 	if iterations > 1 { // the first run is kept, to tell set-up from the iterations
-		candidate = load(&current)
+		candidateWindow = load(&currentWindow)
 	}
-	store(&current, 0)
+	store(&currentWindow, 0)
 }
 
 // Result marks a benchmark's last run as the one that go test reports.
 func Result(name string) {
 	if isBenchmark(name) {
-		candidate = 0
-		write(ResultRecord, nil, name)
+		candidateWindow = 0
+		writeRecord(ResultRecord, nil, name)
 	}
 }

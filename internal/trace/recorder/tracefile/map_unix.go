@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// mapFile maps size bytes of an empty file, and returns how many of them the file has. The
-// recorder appends to it as needed. memory is nil if the file cannot be mapped.
+// mapFile maps size bytes of an empty file. backed is the length of the file, which the
+// recorder extends as needed. memory is nil if the file cannot be mapped.
 func mapFile(f *os.File, size int) (memory []byte, backed int) {
 	backed, err := f.Write(make([]byte, 4096))
 	if err != nil {

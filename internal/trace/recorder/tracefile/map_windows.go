@@ -18,7 +18,7 @@ func mapMemory(f *os.File, size int) []byte {
 	if err != nil {
 		return nil
 	}
-	defer syscall.CloseHandle(mapping) // the view keeps it alive
+	defer syscall.CloseHandle(mapping) // the view keeps the mapping alive
 	address, err := syscall.MapViewOfFile(mapping, syscall.FILE_MAP_WRITE, 0, 0, uintptr(size))
 	if err != nil {
 		return nil

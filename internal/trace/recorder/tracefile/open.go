@@ -10,16 +10,16 @@ import (
 // The linker sets these.
 var (
 	MinBytes  = "64"
-	LinkNotes string // a line each
-	Idle      string // unless it is empty, the program writes no trace, whatever its environment
+	LinkNotes string // notes for the trace, one per line
+	Idle      string // if not empty, the program writes no trace, whatever its environment
 )
 
-// TotalsVariable names the environment variable with which msgpath check traces unit tests. Unless it is empty,
-// the program counts from one byte up, and as [recorder.OnlyTotals] describes.
+// TotalsVariable names the environment variable with which msgpath check traces unit tests. If it is not empty,
+// the program counts events of one byte and more, and only as totals; see [recorder.OnlyTotals].
 const TotalsVariable = "MSGPATH_TRACE_TOTALS"
 
-// trace keeps the file open for the life of the process.
-var trace *os.File
+// traceFile stays open for the life of the process.
+var traceFile *os.File
 
 // Open starts recording into NAME.PID.trace in the directory MSGPATH_TRACE, or in the working
 // directory. MSGPATH_TRACE=off turns tracing off. build is the program's build information.
@@ -34,16 +34,16 @@ func Open(build string) {
 	}
 	announce := dir == ""
 	if announce {
-		if dir, _ = os.Getwd(); dir == "" { // the program may change its directory
+		if dir, _ = os.Getwd(); dir == "" { // an absolute path, because the program may change its directory
 			dir = "."
 		}
 	}
-	name, err := create(dir + "/" + programName() + "." + decimal(int64(os.Getpid())))
+	name, err := createTrace(dir + "/" + programName() + "." + decimal(int64(os.Getpid())))
 	if err != nil {
 		_, _ = os.Stderr.WriteString("msgpath: the trace cannot be written to " + name + ": set MSGPATH_TRACE to a writable directory\n")
 		return
 	}
-	memory, size := mapFile(trace, recorder.MaxSize)
+	memory, size := mapFile(traceFile, recorder.MaxSize)
 	mapped := memory != nil
 	if !mapped {
 		memory, size = make([]byte, recorder.MaxSize), recorder.MaxSize
@@ -60,9 +60,9 @@ func Open(build string) {
 	}
 	recorder.Note("program\t" + programName() + "\nstart\t" + decimal(time.Now().UnixNano()) + "\nmin\t" + MinBytes + "\n" + LinkNotes)
 	recorder.Note("buildinfo\t" + build)
-	recorder.Start(memory, size, trace.Fd(), minBytes, processCPU, func() {
+	recorder.Start(memory, size, traceFile.Fd(), minBytes, processCPU, func() {
 		if !mapped {
-			_, _ = trace.WriteAt(memory[:recorder.Used()], 0) // a reader notices a short file
+			_, _ = traceFile.WriteAt(memory[:recorder.Used()], 0) // a reader notices a short file
 		}
 		if announce {
 			_, _ = os.Stderr.WriteString("msgpath: to see this run: msgpath trace report " + name + "\n")
@@ -70,11 +70,12 @@ func Open(build string) {
 	})
 }
 
-// create opens a new trace and returns its name. In a container every start has the same PID.
-func create(base string) (name string, err error) {
+// createTrace sets traceFile to a new file, and returns its name. It adds a number to a name that is taken, because
+// in a container every start has the same PID.
+func createTrace(base string) (name string, err error) {
 	name = base + ".trace"
 	for i := int64(2); ; i++ {
-		if trace, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644); !os.IsExist(err) {
+		if traceFile, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644); !os.IsExist(err) {
 			return name, err
 		}
 		name = base + "-" + decimal(i) + ".trace"
@@ -101,7 +102,7 @@ func programName() string {
 	return name
 }
 
-// decimal replaces strconv, which package os cannot import.
+// decimal formats v in base 10, because package os cannot import strconv.
 func decimal(v int64) string {
 	if v < 10 {
 		return string(rune('0' + max(v, 0)))
