@@ -36,7 +36,9 @@ func estimateMessages(chains []Chain) int {
 			clusters = append(clusters, cluster{minCount: g.count, firstClock: math.MaxUint64})
 		}
 		c := &clusters[len(clusters)-1]
-		c.count, c.bytes, c.firstClock = g.count, c.bytes+g.bytes, min(c.firstClock, g.chains[0].firstClock)
+		c.count = g.count
+		c.bytes += g.bytes
+		c.firstClock = min(c.firstClock, g.chains[0].firstClock)
 		maxBytes = max(maxBytes, c.bytes)
 	}
 	at := slices.IndexFunc(clusters, func(c cluster) bool { return rule.CarriesMessages(c.bytes, maxBytes) })
@@ -67,7 +69,8 @@ func suggestPer(chains []Chain) []string {
 			_, local, _ := strings.Cut(name, ".")
 			runsOnce := local == "main" || local == "init" || strings.HasPrefix(local, "Test")
 			if f.Own && !f.isLiteral && !runsOnce && !seen[name] {
-				seen[name], scores[name] = true, score{scores[name].bytes + c.Bytes, max(scores[name].depth, len(c.Frames)-i)}
+				seen[name] = true
+				scores[name] = score{scores[name].bytes + c.Bytes, max(scores[name].depth, len(c.Frames)-i)}
 			}
 		}
 	}

@@ -23,10 +23,14 @@ func (all *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64
 	}
 	if !known {
 		i = len(all.all)
-		all.index[f], all.all = i, append(all.all, f)
+		all.index[f] = i
+		all.all = append(all.all, f)
 	}
 	sum := &all.all[i]
-	sum.Count, sum.Bytes, sum.Seconds, sum.SameGoroutine = sum.Count+count, sum.Bytes+bytes, sum.Seconds+seconds, sum.SameGoroutine+sameGoroutine
+	sum.Count += count
+	sum.Bytes += bytes
+	sum.Seconds += seconds
+	sum.SameGoroutine += sameGoroutine
 }
 
 // findingsOf returns the redundant work of a run. repeatsWindow is the run's window if the recorder knew
@@ -55,7 +59,8 @@ func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) })
 		for _, c := range repeats {
 			later, earlier := c.stack.chain, c.earlier.chain
-			if leadsOnlyTo(later, event.Verify, event.Sign, r.Chains) && leadsOnlyTo(earlier, event.Sign, event.Verify, r.Chains) {
+			if leadsOnlyTo(later, event.Verify, event.Sign, r.Chains) &&
+				leadsOnlyTo(earlier, event.Sign, event.Verify, r.Chains) {
 				continue // verifying a signature must redo the signer's encode and hash
 			}
 			finding := Finding{Kind: Repeated, Event: later.Event, Codec: later.Codec, Did: earlier.Event, Library: later.Library && earlier.Library}
@@ -63,17 +68,22 @@ func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 				finding.Kind = Reencoded
 			}
 			finding.At, finding.Other = divergingLines(later, earlier)
-			if at, other := later.Frames[later.librarySite], earlier.Frames[earlier.librarySite]; finding.At == finding.Other && at.source != other.source {
-				finding.At, finding.Other, finding.Library = at.Location, other.Location, true // within one call of a library
+			at, other := later.Frames[later.librarySite], earlier.Frames[earlier.librarySite]
+			if finding.At == finding.Other && at.source != other.source {
+				finding.At, finding.Other = at.Location, other.Location
+				finding.Library = true // within one call of a library
 			}
 			found.add(finding, c.events, c.bytes, c.nanos/1e9, map[bool]float64{true: c.events}[c.sameGoroutine])
 		}
 	}
 	all := slices.DeleteFunc(found.all, func(f Finding) bool { return f.Count < minEventsPerMessage*float64(max(r.Messages, r.Estimated, 1)) })
 	for i := range all {
-		f, messages := &all[i], float64(max(r.Messages, 1))
+		f := &all[i]
+		messages := float64(max(r.Messages, 1))
 		f.SameGoroutine /= f.Count
-		f.Count, f.Bytes, f.Seconds = f.Count/messages, f.Bytes/messages, f.Seconds/messages
+		f.Count /= messages
+		f.Bytes /= messages
+		f.Seconds /= messages
 	}
 	slices.SortStableFunc(all, compareFindings)
 	return all

@@ -43,7 +43,8 @@ func WriteProfile(w io.Writer, traces []*Trace) error {
 					sample.Label["codec"] = []string{c.Codec}
 				}
 				at := 2 + 2*slices.Index(allEvents, c.Event)
-				if sample.Value[at], sample.Value[at+1] = int64(c.Count), int64(c.Bytes); !c.isCost() {
+				sample.Value[at], sample.Value[at+1] = int64(c.Count), int64(c.Bytes)
+				if !c.isCost() {
 					copy(sample.Value, sample.Value[at:at+2])
 				}
 				for _, f := range c.Frames {

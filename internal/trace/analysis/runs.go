@@ -44,7 +44,8 @@ func (f *file) analyze() *Trace {
 	hasShortRun := false
 	for i := range t.Runs {
 		r := &t.Runs[i]
-		if r.Scenario = f.scenario(); f.header[recorder.HeaderLost] > 0 {
+		r.Scenario = f.scenario()
+		if f.header[recorder.HeaderLost] > 0 {
 			r.Invalid = fmt.Sprintf("%d events were not recorded: the disk was full, or the trace reached its limit of %d MiB or its number of call stacks", f.header[recorder.HeaderLost], recorder.MaxSize>>20)
 		}
 		hasShortRun = hasShortRun || r.Invalid == "" && r.Messages > 0 && r.Messages < rule.FewMessages
@@ -105,7 +106,9 @@ func (f *file) iterationRun(result result) Run {
 		r.Invalid = "the benchmark resets its timer in every iteration, which discards the earlier ones: use StopTimer and StartTimer"
 		return r
 	}
-	r.Messages, r.CPU, r.Chains = int(min(run.iterations, math.MaxInt32)), run.window.cpu, f.chainsOf(run.window)
+	r.Messages = int(min(run.iterations, math.MaxInt32))
+	r.CPU = run.window.cpu
+	r.Chains = f.chainsOf(run.window)
 	r.Counted = f.countedEvents(run.window)
 	loopTurns := run.endClock - run.window.startClock // turns of the loop over b.N; 0 if that loop is not instrumented
 	repeatsWindow := run.window
@@ -145,9 +148,15 @@ func (r *Run) separateConstantWork(probe []Chain, setUpEndClock uint64) {
 		case isWorkerSetUp || rule.DoesNotGrow(inProbe.total(), c.total(), n):
 			c.Startup = true
 		case constant > 0:
-			setUp, share := *c, constant/c.Count
-			setUp.Count, setUp.Bytes, setUp.Seconds, setUp.Startup = constant, math.Round(share*c.Bytes), share*c.Seconds, true
-			c.Count, c.Bytes, c.Seconds = c.Count-constant, c.Bytes-setUp.Bytes, c.Seconds-setUp.Seconds
+			setUp := *c
+			share := constant / c.Count
+			setUp.Count = constant
+			setUp.Bytes = math.Round(share * c.Bytes)
+			setUp.Seconds = share * c.Seconds
+			setUp.Startup = true
+			c.Count -= constant
+			c.Bytes -= setUp.Bytes
+			c.Seconds -= setUp.Seconds
 			r.Chains = append(r.Chains, setUp)
 		}
 	}
@@ -171,7 +180,8 @@ func (f *file) perCallRun(before, calls *window) Run {
 	r := Run{Path: Messages, Unit: Call, Messages: int(min(max(f.header[recorder.HeaderCalls], 1), math.MaxInt32)), Counted: f.countedEvents(calls), CPU: calls.cpu, Chains: f.chainsOf(calls)}
 	r.markEarlyAsStartup(calls.startClock, math.Inf(1))
 	for _, c := range f.chainsOf(before) {
-		if c.Startup = true; !c.isCost() { // the costs of initializing packages have thousands of call stacks
+		c.Startup = true
+		if !c.isCost() { // the costs of initializing packages have thousands of call stacks
 			r.Chains = append(r.Chains, c)
 		}
 	}
@@ -182,7 +192,10 @@ func (f *file) perCallRun(before, calls *window) Run {
 
 // undeclaredRun returns the run of a program that declares no message.
 func (f *file) undeclaredRun(process *window) Run {
-	r := Run{Path: Messages, Unit: Estimate, Counted: f.countedEvents(process), CPU: process.cpu, Chains: f.chainsOf(process)}
+	r := Run{
+		Path: Messages, Unit: Estimate, Counted: f.countedEvents(process),
+		CPU: process.cpu, Chains: f.chainsOf(process),
+	}
 	if r.Estimated = estimateMessages(r.Chains); r.Estimated > 0 {
 		r.setSteady(float64(r.Estimated), 0)
 	} else {

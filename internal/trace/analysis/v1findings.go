@@ -97,7 +97,9 @@ func (t *v1File) findings() (all []v1Finding) {
 	for _, f := range all {
 		reencoded[f.At] = reencoded[f.At] || f.Kind == Reencoded
 	}
-	all = slices.DeleteFunc(all, func(f v1Finding) bool { return f.Count < minEventsPerMessage || f.Kind == ForHash && reencoded[f.At] })
+	all = slices.DeleteFunc(all, func(f v1Finding) bool {
+		return f.Count < minEventsPerMessage || f.Kind == ForHash && reencoded[f.At]
+	})
 	for i, f := range all {
 		all[i].SameGoroutine = f.SameGoroutine / f.Count
 	}

@@ -25,7 +25,10 @@ func OnlyTotals() { onlyTotals = true }
 func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, exit func()) {
 	copy(memory, Magic)
 	words = unsafe.Slice((*uint64)(unsafe.Pointer(&memory[0])), len(memory)/8)
-	backedWords, descriptor, minEventBytes, cpuTime = uint64(size/8), fd, minBytes, cpu
+	backedWords = uint64(size / 8)
+	descriptor = fd
+	minEventBytes = minBytes
+	cpuTime = cpu
 	words[HeaderOrder] = 1
 	store(&words[HeaderUsed], HeaderWords)
 	for _, text := range earlyNotes {

@@ -207,7 +207,8 @@ func count(counter uint64, events, bytes int) {
 func addTime(counter uint64, bytes int, nanos int64) {
 	events, totalNanos := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
 	if events > 16 && totalNanos > 0 {
-		usual := max(totalNanos/float64(events), totalNanos/float64(max(1, load(&words[counter+CounterBytes])))*float64(bytes))
+		nanosPerByte := totalNanos / float64(max(1, load(&words[counter+CounterBytes])))
+		usual := max(totalNanos/float64(events), nanosPerByte*float64(bytes))
 		nanos = min(nanos, int64(8*usual))
 	}
 	add(&words[counter+CounterNanos], uint64(nanos))

@@ -21,7 +21,8 @@ var (
 // openWindow begins a window: a period whose events are counted together.
 func openWindow(kind uint64, name string) {
 	store(&phase, kind)
-	store(&currentWindow, writeRecord(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0, allocationsCounted}, name))
+	window := writeRecord(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0, allocationsCounted}, name)
+	store(&currentWindow, window)
 }
 
 func resume() {
