@@ -7,8 +7,8 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// ExerciseDelivery runs what package delivery promises as subtests of t, on one database in which
-// each has a consumer of its own.
+// ExerciseDelivery tests the guarantees of package delivery in subtests of t. The subtests share one database, in
+// which each has a consumer of its own.
 func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 	db := b.Open(t)
 	if err := errors.Join(db.Migrate(t.Context()), db.Transact(t.Context(), func(tx Tx) error {
@@ -17,9 +17,9 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name  string
-		run   func(*queue[Tx])
-		alone bool // whether no other test may hold up the database meanwhile, or be held up
+		name      string
+		run       func(*queue[Tx])
+		runsAlone bool // not in parallel, because the test could block others in the database or be blocked
 	}{
 		{name: "Accept", run: exerciseAccept[Tx]},
 		{name: "AcceptConflict", run: exerciseAcceptConflict[Tx]},
@@ -40,17 +40,17 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "AcceptBesideFailure", run: exerciseAcceptBesideFailure[Tx]},
 		{name: "AllOrNothing", run: exerciseAllOrNothing[Tx]},
 		{name: "FailingHandlers", run: exerciseFailingHandlers[Tx]},
-		{name: "SlowStatement", run: exerciseSlowStatement[Tx], alone: true},
+		{name: "SlowStatement", run: exerciseSlowStatement[Tx], runsAlone: true},
 		{name: "BatchAllOrNothing", run: batched(exerciseAllOrNothing[Tx])},
 		{name: "BatchFailingHandlers", run: batched(exerciseFailingHandlers[Tx])},
-		{name: "BatchSlowStatement", run: batched(exerciseSlowStatement[Tx]), alone: true},
+		{name: "BatchSlowStatement", run: batched(exerciseSlowStatement[Tx]), runsAlone: true},
 		{name: "BatchKilledAnywhere", run: batched(exerciseKilledAnywhere[Tx])},
 		{name: "BatchStop", run: batched(exerciseStop[Tx])},
 		{name: "OwnTransaction", run: exerciseOwnTransaction[Tx]},
 		{name: "GivingWay", run: exerciseGivingWay[Tx]},
 		{name: "BatchGivingWay", run: batched(exerciseGivingWay[Tx])},
-		{name: "HangingHandler", run: exerciseHangingHandler[Tx], alone: true},
-		{name: "BatchHangingHandler", run: batched(exerciseHangingHandler[Tx]), alone: true},
+		{name: "HangingHandler", run: exerciseHangingHandler[Tx], runsAlone: true},
+		{name: "BatchHangingHandler", run: batched(exerciseHangingHandler[Tx]), runsAlone: true},
 		{name: "SlowPreparer", run: exerciseSlowPreparer[Tx]},
 		{name: "BatchSlowPreparer", run: batched(exerciseSlowPreparer[Tx])},
 		{name: "SlowHandler", run: exerciseSlowHandler[Tx]},
@@ -61,17 +61,17 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "EndlessGivingWay", run: exerciseEndlessGivingWay[Tx]},
 		{name: "PublishWith", run: exercisePublishWith[Tx]},
 		{name: "PoisonMessage", run: exercisePoisonMessage[Tx]},
-		{name: "PoisonKillsWorker", run: exercisePoisonKillsWorker[Tx], alone: true},
-		{name: "PoisonBesideWorkers", run: exercisePoisonBesideWorkers[Tx], alone: true},
+		{name: "PoisonKillsWorker", run: exercisePoisonKillsWorker[Tx], runsAlone: true},
+		{name: "PoisonBesideWorkers", run: exercisePoisonBesideWorkers[Tx], runsAlone: true},
 		{name: "TenantsTakeTurns", run: exerciseTenantsTakeTurns[Tx]},
 		{name: "LateCommit", run: exerciseLateCommit[Tx]},
 		{name: "RestartBesideWorker", run: exerciseRestartBesideWorker[Tx]},
 		{name: "LeaseLostInHandler", run: exerciseLeaseLostInHandler[Tx]},
 		{name: "LongPreparer", run: exerciseLongPreparer[Tx]},
-		{name: "LongHandler", run: exerciseLongHandler[Tx], alone: true},
+		{name: "LongHandler", run: exerciseLongHandler[Tx], runsAlone: true},
 		{name: "KilledAnywhere", run: exerciseKilledAnywhere[Tx]},
 		{name: "Stop", run: exerciseStop[Tx]},
-		{name: "Purge", run: exercisePurgeOfRun[Tx]},
+		{name: "Purge", run: exercisePurgeByRun[Tx]},
 		{name: "Enqueue", run: exerciseEnqueue[Tx]},
 		{name: "PublisherFails", run: exercisePublisherFails[Tx]},
 		{name: "KilledAfterPublish", run: exerciseKilledAfterPublish[Tx]},
@@ -85,15 +85,15 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "Diagnose", run: exerciseDiagnose[Tx]},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if !c.alone {
-				t.Parallel() // they mostly wait for leases
+			if !c.runsAlone {
+				t.Parallel() // the tests spend most of their time waiting for leases
 			}
 			c.run(newQueue(t, b, db, t.Name()))
 		})
 	}
 }
 
-// batched returns a test in which handlers share transactions.
+// batched returns a variant of test in which handlers share transactions.
 func batched[Tx any](test func(*queue[Tx])) func(*queue[Tx]) {
 	return func(q *queue[Tx]) {
 		q.batch = delivery.DefaultBatch

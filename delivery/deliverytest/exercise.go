@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// Exercise runs what a delivery.Database promises as subtests of t. They share one database,
-// in which each has a queue of its own.
+// Exercise tests the contract of delivery.Database in subtests of t. The subtests share one database, in which each
+// has a queue of its own.
 func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 	t.Run("Migrate", func(t *testing.T) { exerciseMigrate(t, b) })
 	db := b.Open(t)
@@ -24,7 +24,7 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 		name string
 		run  func(*queue[Tx])
 	}{
-		{"Model", exerciseModel[Tx]}, // first: it is slower the more queues there are
+		{"Model", exerciseModel[Tx]}, // runs first, because it gets slower with each queue in the database
 		{"Queue", exerciseQueue[Tx]},
 		{"Transact", exerciseTransact[Tx]},
 		{"Savepoint", exerciseSavepoint[Tx]},
@@ -65,7 +65,8 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 	}
 }
 
-// exerciseMigrate creates the tables from several processes at once, and by the printed statements.
+// exerciseMigrate creates the tables with concurrent calls of Migrate, and then, in another database, with the
+// statements that SQL returns.
 func exerciseMigrate[Tx any](t *testing.T, b Backend[Tx]) {
 	db := b.Open(t)
 	var wait sync.WaitGroup
@@ -109,25 +110,25 @@ func exerciseQueue[Tx any](q *queue[Tx]) {
 		if got.ID != queues[i%2].ID || !got.Since.Equal(queues[i%2].Since) {
 			q.Errorf("got queues %+v and %+v for one name", queues[i%2], got)
 		}
-		if got.Consumer != "shop" || got.Outgoing != (i%2 == 1) || !recent(got.Since) {
+		if got.Consumer != "shop" || got.Outgoing != (i%2 == 1) || !isRecent(got.Since) {
 			q.Errorf("got queue %+v", got)
 		}
 	}
-	if queues[0].ID == queues[1].ID || q.other("Shop", false).ID == queues[0].ID {
+	if queues[0].ID == queues[1].ID || q.queueOf("Shop", false).ID == queues[0].ID {
 		q.Errorf("different queues have the id %d", queues[0].ID)
 	}
 }
 
 func exerciseTransact[Tx any](q *queue[Tx]) {
-	failed := errors.New("no")
-	err := q.db.Transact(q.Context(), func(tx Tx) error { q.putIn(tx, entry("a", 1)); return failed })
-	if !errors.Is(err, failed) {
-		q.Errorf("transact: got error %v, want %v", err, failed)
+	wantErr := errors.New("no")
+	err := q.db.Transact(q.Context(), func(tx Tx) error { q.putIn(tx, entry("a", 1)); return wantErr })
+	if !errors.Is(err, wantErr) {
+		q.Errorf("transact: got error %v, want %v", err, wantErr)
 	}
 	q.requirePanic("transact", func() error {
-		return q.db.Transact(q.Context(), func(tx Tx) error { q.putIn(tx, entry("a", 2)); panic(failed) })
+		return q.db.Transact(q.Context(), func(tx Tx) error { q.putIn(tx, entry("a", 2)); panic(wantErr) })
 	})
-	q.putIDs(entry("a", 1), entry("a", 2))
+	q.putNew(entry("a", 1), entry("a", 2))
 }
 
 // requirePanic fails unless run panics.
@@ -142,18 +143,18 @@ func (q *queue[Tx]) requirePanic(what string, run func() error) {
 }
 
 func exerciseSavepoint[Tx any](q *queue[Tx]) {
-	failed := errors.New("no")
-	var ignored error // of a savepoint in which the failure of a statement is ignored
+	wantErr := errors.New("no")
+	var savepointErr error // result of the Savepoint whose function ignores a failed statement
 	q.transact(func(tx Tx) {
 		q.putIn(tx, entry("a", 1))
-		err := q.db.Savepoint(q.Context(), tx, func(tx Tx) error { q.putIn(tx, entry("a", 2)); return failed })
-		if !errors.Is(err, failed) {
-			q.Errorf("error: got %v, want %v", err, failed)
+		err := q.db.Savepoint(q.Context(), tx, func(tx Tx) error { q.putIn(tx, entry("a", 2)); return wantErr })
+		if !errors.Is(err, wantErr) {
+			q.Errorf("error: got %v, want %v", err, wantErr)
 		}
 		q.requirePanic("savepoint", func() error {
-			return q.db.Savepoint(q.Context(), tx, func(tx Tx) error { q.putIn(tx, entry("a", 3)); panic(failed) })
+			return q.db.Savepoint(q.Context(), tx, func(tx Tx) error { q.putIn(tx, entry("a", 3)); panic(wantErr) })
 		})
-		ignored = q.db.Savepoint(q.Context(), tx, func(tx Tx) error {
+		savepointErr = q.db.Savepoint(q.Context(), tx, func(tx Tx) error {
 			q.putIn(tx, entry("a", 4))
 			if err := q.backend.Exec(q.Context(), tx, "INSERT INTO nowhere VALUES (1)"); err == nil {
 				q.Error("an insert without a table succeeded")
@@ -171,9 +172,9 @@ func exerciseSavepoint[Tx any](q *queue[Tx]) {
 		q.Errorf("what was written before the savepoints is %v", s)
 	}
 	q.state(entry("a", 6))
-	q.putIDs(entry("a", 2), entry("a", 3), entry("a", 5))
-	if r := q.put(entry("a", 4))[0]; (r.Answer == delivery.Accepted) != (ignored != nil) {
-		q.Errorf("savepoint returned error %v, and what it wrote is %v", ignored, r.Answer)
+	q.putNew(entry("a", 2), entry("a", 3), entry("a", 5))
+	if r := q.put(entry("a", 4))[0]; (r.Answer == delivery.Accepted) != (savepointErr != nil) {
+		q.Errorf("savepoint returned error %v, and what it wrote is %v", savepointErr, r.Answer)
 	}
 }
 
@@ -186,7 +187,7 @@ func exercisePut[Tx any](q *queue[Tx]) {
 	requireAnswers := func(what string, got []delivery.Receipt, want ...delivery.Answer) {
 		q.Helper()
 		for i, r := range got {
-			if r.Answer != want[i] || r.State != delivery.StatePending || r.ID <= 0 || !recent(r.At) {
+			if r.Answer != want[i] || r.State != delivery.StatePending || r.ID <= 0 || !isRecent(r.At) {
 				q.Errorf("%s: entry %d has receipt %+v, want it %v", what, i, r, want[i])
 			}
 		}
@@ -207,11 +208,11 @@ func exercisePut[Tx any](q *queue[Tx]) {
 	}
 
 	elsewhere := *q
-	elsewhere.id = q.other(q.Name(), true).ID
+	elsewhere.id = q.queueOf(q.Name(), true).ID
 	requireAnswers("another queue", elsewhere.put(first), accepted)
 	requireAnswers("no entry", q.put())
 
-	_, claimed := q.claim(10, long)
+	_, claimed := q.claim(10, longLease)
 	if len(claimed) != 4 {
 		q.Fatalf("claimed %d messages, want 4", len(claimed))
 	}
@@ -222,32 +223,32 @@ func exercisePut[Tx any](q *queue[Tx]) {
 	}
 }
 
-// exercisePutRolledBack leaves nothing of a transaction that fails after Put.
+// exercisePutRolledBack requires that Put leaves nothing behind if its transaction is rolled back.
 func exercisePutRolledBack[Tx any](q *queue[Tx]) {
-	failed := errors.New("no")
+	wantErr := errors.New("no")
 	err := q.db.Transact(q.Context(), func(tx Tx) error {
 		q.putIn(tx, entry("a", 1))
 		if r := q.putIn(tx, entry("a", 1))[0]; r.Answer != delivery.Duplicate {
 			q.Errorf("a copy in the same transaction is %v", r.Answer)
 		}
-		return failed
+		return wantErr
 	})
-	if !errors.Is(err, failed) {
+	if !errors.Is(err, wantErr) {
 		q.Errorf("got error %v", err)
 	}
-	q.requireIdle()
-	q.putIDs(entry("a", 1))
+	q.requireNoneDue()
+	q.putNew(entry("a", 1))
 }
 
-// exercisePutAnyBytes stores tenants, topics and data that senders choose.
+// exercisePutAnyBytes stores tenants, topics and data that contain arbitrary bytes, because senders choose them.
 func exercisePutAnyBytes[Tx any](q *queue[Tx]) {
 	want := make(map[int64]delivery.Entry)
 	for i, text := range []string{"", "\x00", "a\x00b", "\xff\xfe", "ü\U0001f511", "'; --"} {
 		e := entry("", i)
 		e.Tenant, e.Topic, e.Data = text, text, []byte(text)
-		want[q.putIDs(e)[0]] = e
+		want[q.putNew(e)[0]] = e
 	}
-	_, claimed := q.claim(10, long)
+	_, claimed := q.claim(10, longLease)
 	if len(claimed) != len(want) {
 		q.Errorf("claimed %d messages, want %d", len(claimed), len(want))
 	}
@@ -259,8 +260,8 @@ func exercisePutAnyBytes[Tx any](q *queue[Tx]) {
 	}
 }
 
-// exerciseMany stores, looks for and completes more messages in one call than a statement has
-// room for parameters.
+// exerciseMany stores, looks up and completes so many messages in one call that their parameters would not fit into
+// one SQL statement.
 func exerciseMany[Tx any](q *queue[Tx]) {
 	const n = 7000
 	all := entries(n + 1)
@@ -278,13 +279,13 @@ func exerciseMany[Tx any](q *queue[Tx]) {
 	if missing := q.missing(q.id, identities...); !slices.Equal(missing, []int{n}) {
 		q.Errorf("%d messages are missing, want the last", len(missing))
 	}
-	if completed := q.completeNow(q.id, ids...); completed != n {
+	if completed := q.forceComplete(q.id, ids...); completed != n {
 		q.Errorf("completed %d messages, want %d", completed, n)
 	}
 }
 
-// exercisePutBesideOthers stores the same messages from several sides at once in different orders.
-// Each is accepted once, and nobody waits for ever.
+// exercisePutBesideOthers stores the same messages from several goroutines at once, in different orders. Each message
+// must be accepted once, and the writers must not block each other for ever.
 func exercisePutBesideOthers[Tx any](q *queue[Tx]) {
 	const writers, rounds, size = 4, 5, 300
 	for round := range rounds {
@@ -317,6 +318,6 @@ func exercisePutBesideOthers[Tx any](q *queue[Tx]) {
 				q.Fatalf("message %d of %d was accepted %d times", id, len(accepted), n)
 			}
 		}
-		q.completeNow(q.id, slices.Collect(maps.Keys(accepted))...)
+		q.forceComplete(q.id, slices.Collect(maps.Keys(accepted))...)
 	}
 }

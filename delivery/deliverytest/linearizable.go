@@ -11,65 +11,65 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// step is an operation of one worker on one message.
-type step struct {
+// operation is a claim or a completion of one message by one worker. It is the input of leaseModel.
+type operation struct {
 	message int64
 	worker  int64 // the claim's token
-	settle  bool  // else the worker claims
+	settle  bool  // true if the worker tries to complete the message, false if it claims it
 }
 
-// lease is the state of one message in the sequential specification.
-type lease struct {
-	worker    int64 // that has claimed last
+// leaseState is the state of one message in the sequential specification.
+type leaseState struct {
+	worker    int64 // token of the last claim
 	attempts  int
 	completed bool
 }
 
-// leases says what one worker after the other may see: a claim takes a message that is not
-// completed and counts up its attempts, and only the last one to claim it completes it.
-var leases = porcupine.Model{
+// leaseModel is the sequential specification for the linearizability check. A claim takes a message that is not
+// completed and increments its attempts, and only the last claim of a message can complete it.
+var leaseModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) (parts [][]porcupine.Operation) {
-		of := make(map[int64]int)
+		partIndex := make(map[int64]int)
 		for _, o := range history {
-			id := o.Input.(step).message
-			if _, ok := of[id]; !ok {
-				of[id] = len(parts)
+			id := o.Input.(operation).message
+			if _, ok := partIndex[id]; !ok {
+				partIndex[id] = len(parts)
 				parts = append(parts, nil)
 			}
-			parts[of[id]] = append(parts[of[id]], o)
+			parts[partIndex[id]] = append(parts[partIndex[id]], o)
 		}
 		return parts
 	},
-	Init: func() any { return lease{} },
+	Init: func() any { return leaseState{} },
 	Step: func(state, input, output any) (bool, any) {
-		was, in := state.(lease), input.(step)
+		before, in := state.(leaseState), input.(operation)
 		if !in.settle {
-			now := lease{worker: in.worker, attempts: was.attempts + 1}
-			return !was.completed && output == now.attempts, now
+			after := leaseState{worker: in.worker, attempts: before.attempts + 1}
+			return !before.completed && output == after.attempts, after
 		}
-		mine := !was.completed && was.worker == in.worker
-		if mine {
-			was.completed = true
+		ownsLease := !before.completed && before.worker == in.worker
+		if ownsLease {
+			before.completed = true
 		}
-		return output == mine, was
+		return output == ownsLease, before
 	},
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v: %v", input, output) },
 }
 
-// exerciseCompletedOnce has workers claim and complete beside each other, with leases so short
-// that they often lose them, and checks that each message was completed by the last to claim it.
+// exerciseCompletedOnce has workers claim and complete messages concurrently, with leases so short that the workers
+// often lose them. It checks that each message was completed by the last worker that claimed it.
 func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 	const messages, workers = 40, 4
-	q.putIDs(entries(messages)...)
+	q.putNew(entries(messages)...)
 	start := time.Now()
 	var mu sync.Mutex
 	var history []porcupine.Operation
 	completed := 0
-	record := func(worker int, in step, call time.Duration, out any) {
+	record := func(worker int, in operation, calledAt time.Duration, out any) {
 		mu.Lock()
 		defer mu.Unlock()
 		history = append(history, porcupine.Operation{
-			ClientId: worker, Input: in, Call: int64(call), Output: out, Return: int64(time.Since(start)),
+			ClientId: worker, Input: in, Call: int64(calledAt), Output: out, Return: int64(time.Since(start)),
 		})
 		if out == true {
 			completed++
@@ -82,27 +82,28 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 	}
 	work := func(worker int) error {
 		for !done() {
-			if time.Since(start) > patience {
-				return fmt.Errorf("%d of %d messages are completed after %v", completed, messages, patience)
+			if time.Since(start) > waitTimeout {
+				return fmt.Errorf("%d of %d messages are completed after %v", completed, messages, waitTimeout)
 			}
-			token, call := newToken(), time.Since(start)
+			token, calledAt := newToken(), time.Since(start)
 			var claimed []delivery.Claimed
 			err := q.db.Transact(q.Context(), func(tx Tx) (err error) {
 				lease := time.Duration(rand.IntN(3)) * time.Millisecond
-				claimed, err = q.db.Claim(q.Context(), tx, q.id, delivery.Claim{Token: token, Limit: 3, Lease: lease + over})
+				claimed, err = q.db.Claim(q.Context(), tx, q.id,
+					delivery.Claim{Token: token, Limit: 3, Lease: lease + instantLease})
 				return err
 			})
 			if err != nil {
 				return err
 			}
 			for _, c := range claimed {
-				record(worker, step{message: c.ID, worker: token}, call, c.Attempt)
+				record(worker, operation{message: c.ID, worker: token}, calledAt, c.Attempt)
 			}
 			for _, c := range claimed {
-				call, mine := time.Since(start), false
+				calledAt, ownsLease := time.Since(start), false
 				err := q.db.Transact(q.Context(), func(tx Tx) error {
 					held, err := q.db.Hold(q.Context(), tx, token, []int64{c.ID})
-					if mine = len(held) == 1; err != nil {
+					if ownsLease = len(held) == 1; err != nil {
 						return err
 					}
 					return q.db.Settle(q.Context(), tx, token, []delivery.Outcome{{ID: c.ID, Action: delivery.Done}})
@@ -110,7 +111,7 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 				if err != nil {
 					return err
 				}
-				record(worker, step{message: c.ID, worker: token, settle: true}, call, mine)
+				record(worker, operation{message: c.ID, worker: token, settle: true}, calledAt, ownsLease)
 			}
 		}
 		return nil
@@ -124,7 +125,7 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 		})
 	}
 	wait.Wait()
-	if !porcupine.CheckOperations(leases, history) {
+	if !porcupine.CheckOperations(leaseModel, history) {
 		q.Errorf("no order of these operations explains what the workers saw: %v", history)
 	}
 	lost := 0

@@ -17,18 +17,19 @@ import (
 type model[Tx any] struct {
 	*queue[Tx]
 	tenants  []string
-	messages map[int64]*modelled
-	tokens   []int64 // of all claims
+	messages map[int64]*modelMessage
+	tokens   []int64 // tokens of all claims so far
 }
 
-type modelled struct {
+// modelMessage is the expected state of one message.
+type modelMessage struct {
 	entry     delivery.Entry
 	state     delivery.State
-	token     int64 // claim to which the message belongs, or 0
-	expired   bool  // whether the lease of that claim is over
-	later     bool  // whether the message is due only after the test
+	token     int64 // token of the claim to which the message belongs, or 0
+	expired   bool  // whether the lease of the message has expired
+	later     bool  // whether the message becomes due only after the test has ended
 	attempts  int
-	abandoned bool // what the next claim is told if no lease expires before
+	abandoned bool // the Claimed.Abandoned of the next claim, unless a lease expires first
 	purged    bool
 	history   []string
 }
@@ -41,20 +42,21 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 		q.check("do fewer checks", checks.Value.Set("12"))
 		defer func() { q.check("do all checks", checks.Value.Set(checks.DefValue)) }()
 	}
-	// Status reads every queue after each step, so the runs take turns with two queues. Each run has tenants of its own.
-	var passed []*model[Tx]
+	// Status reads every queue after each step, so the runs reuse two queues in turn instead of creating one each.
+	// Each run has tenants of its own.
+	var passedRuns []*model[Tx]
 	runs := 0
 	rapid.Check(q.T, func(t *rapid.T) {
 		runs++
-		m := &model[Tx]{tenants: []string{fmt.Sprint("a", runs), fmt.Sprint("b", runs)}, messages: make(map[int64]*modelled)}
-		if len(passed) < 2 {
+		m := &model[Tx]{tenants: []string{fmt.Sprint("a", runs), fmt.Sprint("b", runs)}, messages: make(map[int64]*modelMessage)}
+		if len(passedRuns) < 2 {
 			m.queue = newQueue(t, q.backend, q.db, fmt.Sprint(q.Name(), runs))
 		} else {
-			old := passed[0]
-			m.queue, passed = old.queue, passed[1:]
+			old := passedRuns[0]
+			m.queue, passedRuns = old.queue, passedRuns[1:]
 			m.T = t
-			m.completeNow(m.id, slices.Collect(maps.Keys(old.messages))...)
-			m.nextInstant()
+			m.forceComplete(m.id, slices.Collect(maps.Keys(old.messages))...)
+			m.waitForClockTick()
 			m.purge(0, 100)
 		}
 		t.Repeat(map[string]func(*rapid.T){
@@ -64,7 +66,7 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 			},
 			"": func(*rapid.T) { m.requireSame() },
 		})
-		passed = append(passed, m)
+		passedRuns = append(passedRuns, m)
 	})
 }
 
@@ -76,18 +78,18 @@ func (m *model[Tx]) drawPut(t *rapid.T) {
 		all = append(all, e)
 	}
 	for i, r := range m.put(all...) {
-		e, known := all[i], int64(0)
+		e, knownID := all[i], int64(0)
 		for id, old := range m.messages {
 			if old.entry.Tenant == e.Tenant && old.entry.Identity == e.Identity {
-				known = id
+				knownID = id
 			}
 		}
 		want := delivery.Receipt{Answer: delivery.Accepted, ID: r.ID, At: r.At}
-		if known == 0 {
-			m.messages[r.ID] = &modelled{entry: e}
+		if knownID == 0 {
+			m.messages[r.ID] = &modelMessage{entry: e}
 		} else {
-			old := m.messages[known]
-			want.Answer, want.ID, want.State = delivery.Duplicate, known, old.state
+			old := m.messages[knownID]
+			want.Answer, want.ID, want.State = delivery.Duplicate, knownID, old.state
 			if old.entry.Fingerprint != e.Fingerprint {
 				want.Answer = delivery.Conflict
 			}
@@ -107,10 +109,10 @@ func (m *model[Tx]) drawClaim(t *rapid.T) {
 	}
 	limit := rapid.IntRange(1, 6).Draw(t, "limit")
 	if due == 0 {
-		m.requireIdle()
+		m.requireNoneDue()
 		return
 	}
-	token, claimed := m.await(min(limit, due), long)
+	token, claimed := m.waitAndClaim(min(limit, due), longLease)
 	m.tokens = append(m.tokens, token)
 	for _, c := range claimed {
 		w := m.messages[c.ID]
@@ -129,11 +131,11 @@ func (m *model[Tx]) drawClaim(t *rapid.T) {
 	}
 }
 
-func (w *modelled) due() bool {
+func (w *modelMessage) due() bool {
 	return w.state == delivery.StatePending && !w.later && (w.token == 0 || w.expired)
 }
 
-// drawToken returns the token of one of the last claims. It may have lost its messages.
+// drawToken returns the token of one of the last three claims. That claim may have lost its messages.
 func (m *model[Tx]) drawToken(t *rapid.T) int64 {
 	if len(m.tokens) == 0 {
 		t.Skip("nothing was claimed")
@@ -154,9 +156,9 @@ func (m *model[Tx]) drawIDs(t *rapid.T) (some []int64) {
 // drawRenew renews a claim, or lets it expire as if its worker had crashed.
 func (m *model[Tx]) drawRenew(t *rapid.T) {
 	token, crash := m.drawToken(t), rapid.Bool().Draw(t, "crash")
-	lease := long
+	lease := longLease
 	if crash {
-		lease = over
+		lease = instantLease
 	}
 	m.check("renew", m.db.Renew(t.Context(), token, lease))
 	for _, w := range m.messages {
@@ -210,7 +212,7 @@ func (m *model[Tx]) drawRequeue(t *rapid.T) {
 	some := m.drawIDs(t)
 	n, err := m.db.Requeue(t.Context(), m.id, some, "repaired")
 	m.check("requeue", err)
-	m.requireChanged(n, some, func(w *modelled) bool {
+	m.requireChanged(n, some, func(w *modelMessage) bool {
 		if w.state != delivery.StateDead {
 			return false
 		}
@@ -223,7 +225,7 @@ func (m *model[Tx]) drawReplay(t *rapid.T) {
 	some := m.drawIDs(t)
 	n, err := m.db.Replay(t.Context(), m.id, some, "wrong")
 	m.check("replay", err)
-	m.requireChanged(n, some, func(w *modelled) bool {
+	m.requireChanged(n, some, func(w *modelMessage) bool {
 		if w.state != delivery.StateCompleted || w.purged {
 			return false
 		}
@@ -232,8 +234,8 @@ func (m *model[Tx]) drawReplay(t *rapid.T) {
 	})
 }
 
-// restart makes a message due that is dead or completed.
-func (w *modelled) restart(event string) {
+// restart makes a dead or completed message due again, and adds event to its history.
+func (w *modelMessage) restart(event string) {
 	w.history = append(w.history, event)
 	w.state, w.attempts, w.token, w.later, w.abandoned = delivery.StatePending, 0, 0, false, false
 }
@@ -242,16 +244,16 @@ func (m *model[Tx]) drawComplete(t *rapid.T) {
 	some := m.drawIDs(t)
 	n, err := m.db.Complete(t.Context(), m.id, some)
 	m.check("complete", err)
-	m.requireChanged(n, some, func(w *modelled) bool {
-		had := w.state != delivery.StateCompleted
+	m.requireChanged(n, some, func(w *modelMessage) bool {
+		wasIncomplete := w.state != delivery.StateCompleted
 		w.state, w.token = delivery.StateCompleted, 0
-		return had
+		return wasIncomplete
 	})
 }
 
 func (m *model[Tx]) drawPurge(*rapid.T) {
-	m.nextInstant()
-	m.requireChanged(m.purge(0, 100), slices.Collect(maps.Keys(m.messages)), func(w *modelled) bool {
+	m.waitForClockTick()
+	m.requireChanged(m.purge(0, 100), slices.Collect(maps.Keys(m.messages)), func(w *modelMessage) bool {
 		if w.state != delivery.StateCompleted || w.purged {
 			return false
 		}
@@ -260,8 +262,9 @@ func (m *model[Tx]) drawPurge(*rapid.T) {
 	})
 }
 
-// requireChanged changes messages of the model, and compares how many have changed with n.
-func (m *model[Tx]) requireChanged(n int, some []int64, change func(*modelled) bool) {
+// requireChanged calls change for the model's messages with the ids in some. It requires that change returns true for
+// n of them, where n is the number that the database has reported as changed.
+func (m *model[Tx]) requireChanged(n int, some []int64, change func(*modelMessage) bool) {
 	m.Helper()
 	want := 0
 	for _, id := range some {
@@ -274,7 +277,8 @@ func (m *model[Tx]) requireChanged(n int, some []int64, change func(*modelled) b
 	}
 }
 
-// requireSame compares all messages that are not completed.
+// requireSame compares the database with the model: the numbers of pending and dead messages, and the state, attempts
+// and history of those that were attempted.
 func (m *model[Tx]) requireSame() {
 	pending, dead := 0, 0
 	want := make(map[int64]string)
@@ -298,7 +302,7 @@ func (m *model[Tx]) requireSame() {
 	for _, state := range []delivery.State{delivery.StatePending, delivery.StateDead} {
 		for _, s := range m.stuck(state == delivery.StateDead) {
 			if s.Attempts > 0 {
-				got[s.ID] = fmt.Sprint(state, s.Attempts, m.lines(s.History))
+				got[s.ID] = fmt.Sprint(state, s.Attempts, m.describeHistory(s.History))
 			}
 		}
 	}

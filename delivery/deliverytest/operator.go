@@ -10,12 +10,12 @@ import (
 )
 
 func exerciseRequeue[Tx any](q *queue[Tx]) {
-	pending := q.putIDs(entry("a", 1))[0]
-	q.claim(1, long)
-	completed := q.complete(entry("a", 2))[0]
-	dead := q.putIDs(entry("a", 3))[0]
+	pending := q.putNew(entry("a", 1))[0]
+	q.claim(1, longLease)
+	completed := q.putCompleted(entry("a", 2))[0]
+	dead := q.putNew(entry("a", 3))[0]
 	for _, action := range []delivery.Action{delivery.Retry, delivery.Bury} {
-		token, _ := q.await(1, long)
+		token, _ := q.waitAndClaim(1, longLease)
 		q.settle(token, delivery.Outcome{ID: dead, Action: action, Reason: "broken"})
 	}
 	requeue := func(queue int64, ids ...int64) int {
@@ -23,7 +23,7 @@ func exerciseRequeue[Tx any](q *queue[Tx]) {
 		q.check("requeue", err)
 		return n
 	}
-	if n := requeue(q.other(q.Name(), true).ID, dead); n != 0 {
+	if n := requeue(q.queueOf(q.Name(), true).ID, dead); n != 0 {
 		q.Errorf("requeued %d messages of another queue", n)
 	}
 	if n := requeue(q.id, pending, completed, dead, 1<<40); n != 1 {
@@ -32,7 +32,7 @@ func exerciseRequeue[Tx any](q *queue[Tx]) {
 	if s := q.state(entry("a", 3)); s != delivery.StatePending {
 		q.Errorf("the requeued message is %v", s)
 	}
-	token, claimed := q.claim(10, long)
+	token, claimed := q.claim(10, longLease)
 	if len(claimed) != 1 || claimed[0].ID != dead || claimed[0].Attempt != 1 || claimed[0].Abandoned {
 		q.Fatalf("claimed %+v, want attempt 1 of %d", claimed, dead)
 	}
@@ -44,15 +44,15 @@ func exerciseRequeue[Tx any](q *queue[Tx]) {
 }
 
 func exerciseReplay[Tx any](q *queue[Tx]) {
-	dead := q.bury(entry("a", 1))
-	completed := q.complete(entry("a", 2))[0]
-	purged := q.complete(entry("b", 3))[0]
+	dead := q.putDead(entry("a", 1))
+	completed := q.putCompleted(entry("a", 2))[0]
+	purged := q.putCompleted(entry("b", 3))[0]
 	replay := func(queue int64, ids ...int64) int {
 		n, err := q.db.Replay(q.Context(), queue, ids, "wrong total")
 		q.check("replay", err)
 		return n
 	}
-	if n := replay(q.other(q.Name(), true).ID, completed); n != 0 {
+	if n := replay(q.queueOf(q.Name(), true).ID, completed); n != 0 {
 		q.Errorf("replayed %d messages of another queue", n)
 	}
 	if n := replay(q.id, dead, completed, 1<<40); n != 1 {
@@ -61,12 +61,12 @@ func exerciseReplay[Tx any](q *queue[Tx]) {
 	if n := replay(q.id, completed); n != 0 {
 		q.Errorf("replayed a message that is pending")
 	}
-	q.nextInstant()
+	q.waitForClockTick()
 	q.purge(0, 10)
 	if n := replay(q.id, purged); n != 0 {
 		q.Errorf("replayed a message without its payload")
 	}
-	token, claimed := q.claim(10, long)
+	token, claimed := q.claim(10, longLease)
 	if len(claimed) != 1 || claimed[0].ID != completed || claimed[0].Attempt != 1 || string(claimed[0].Data) != "message 2" {
 		q.Fatalf("claimed %+v, want attempt 1 of %d", claimed, completed)
 	}
@@ -80,15 +80,15 @@ func exerciseReplay[Tx any](q *queue[Tx]) {
 }
 
 func exerciseComplete[Tx any](q *queue[Tx]) {
-	dead := q.bury(entry("a", 1))
-	completed := q.complete(entry("a", 2))[0]
-	leased := q.putIDs(entry("a", 3))[0]
-	token, _ := q.claim(1, long)
-	due := q.putIDs(entry("a", 4))[0]
-	if n := q.completeNow(q.other(q.Name(), true).ID, due); n != 0 {
+	dead := q.putDead(entry("a", 1))
+	completed := q.putCompleted(entry("a", 2))[0]
+	leased := q.putNew(entry("a", 3))[0]
+	token, _ := q.claim(1, longLease)
+	due := q.putNew(entry("a", 4))[0]
+	if n := q.forceComplete(q.queueOf(q.Name(), true).ID, due); n != 0 {
 		q.Errorf("completed %d messages of another queue", n)
 	}
-	if n := q.completeNow(q.id, dead, completed, leased, due, 1<<40); n != 3 {
+	if n := q.forceComplete(q.id, dead, completed, leased, due, 1<<40); n != 3 {
 		q.Errorf("completed %d messages, want 3", n)
 	}
 	q.settle(token, delivery.Outcome{ID: leased, Action: delivery.Retry})
@@ -97,11 +97,12 @@ func exerciseComplete[Tx any](q *queue[Tx]) {
 			q.Errorf("message %d is %v, want it completed", i+1, s)
 		}
 	}
-	q.requireIdle()
+	q.requireNoneDue()
 }
 
-// completeNow completes messages whoever holds them.
-func (q *queue[Tx]) completeNow(queue int64, ids ...int64) int {
+// forceComplete completes messages with Database.Complete, even leased ones. It returns how many were not completed
+// before.
+func (q *queue[Tx]) forceComplete(queue int64, ids ...int64) int {
 	q.Helper()
 	n, err := q.db.Complete(q.Context(), queue, ids)
 	q.check("complete", err)
@@ -109,16 +110,16 @@ func (q *queue[Tx]) completeNow(queue int64, ids ...int64) int {
 }
 
 func exerciseStuck[Tx any](q *queue[Tx]) {
-	q.complete(entry("a", 1))
+	q.putCompleted(entry("a", 1))
 	var dead []int64
 	for i := range 5 {
-		dead = append(dead, q.bury(entry("b", 10+i)))
+		dead = append(dead, q.putDead(entry("b", 10+i)))
 	}
 	slices.Sort(dead)
-	retried := q.putIDs(entry("a", 20))[0]
-	token, _ := q.claim(1, long)
+	retried := q.putNew(entry("a", 20))[0]
+	token, _ := q.claim(1, longLease)
 	q.settle(token, delivery.Outcome{ID: retried, Action: delivery.Retry, After: time.Hour, Reason: "busy"})
-	q.putIDs(entry("a", 21)) // not attempted
+	q.putNew(entry("a", 21)) // not attempted
 
 	page := func(after int64, limit int) (ids []int64) {
 		stuck, err := q.db.Stuck(q.Context(), q.id, true, after, limit)
@@ -152,21 +153,21 @@ func exerciseStatus[Tx any](q *queue[Tx]) {
 	if s := q.status(); s.Pending != 0 || s.Retries != 0 || s.Dead != 0 || s.Oldest != 0 {
 		q.Errorf("an empty queue has status %+v", s)
 	}
-	q.bury(entry("a", 1))
-	q.complete(entry("a", 2))
+	q.putDead(entry("a", 1))
+	q.putCompleted(entry("a", 2))
 	if s := q.status(); s.Pending != 0 || s.Dead != 1 || s.Oldest != 0 {
 		q.Errorf("a queue without pending messages has status %+v", s)
 	}
 	first := q.put(entry("a", 3))[0]
-	token, _ := q.claim(1, long)
+	token, _ := q.claim(1, longLease)
 	q.settle(token, delivery.Outcome{ID: first.ID, Action: delivery.Retry, After: time.Hour})
-	q.nextInstant()
-	q.putIDs(entry("a", 4), entry("a", 5))
+	q.waitForClockTick()
+	q.putNew(entry("a", 4), entry("a", 5))
 	s := q.status()
 	if s.Pending != 3 || s.Retries != 1 || s.Dead != 1 || s.Consumer != q.Name() || s.Outgoing {
 		q.Errorf("got status %+v", s)
 	}
-	if age := time.Since(first.At); s.Oldest <= 0 || s.Oldest > age+long || s.Oldest < age-long {
+	if age := time.Since(first.At); s.Oldest <= 0 || s.Oldest > age+longLease || s.Oldest < age-longLease {
 		q.Errorf("the oldest pending message is %v old, want %v", s.Oldest, age)
 	}
 	all, err := q.db.Status(q.Context())
@@ -177,13 +178,13 @@ func exerciseStatus[Tx any](q *queue[Tx]) {
 }
 
 func exerciseMissing[Tx any](q *queue[Tx]) {
-	q.complete(entry("b", 2))
+	q.putCompleted(entry("b", 2))
 	q.put(entry("a", 1))
 	identities := []delivery.Identity{{1}, entry("", 1).Identity, entry("", 2).Identity, {2}}
 	if got := q.missing(q.id, identities...); !slices.Equal(got, []int{0, 3}) {
 		q.Errorf("%v are missing, want the first and the last", got)
 	}
-	if got := q.missing(q.other(q.Name(), true).ID, identities[1], identities[1]); !slices.Equal(got, []int{0, 1}) {
+	if got := q.missing(q.queueOf(q.Name(), true).ID, identities[1], identities[1]); !slices.Equal(got, []int{0, 1}) {
 		q.Errorf("%v are missing in another queue, want both", got)
 	}
 	if got := q.missing(q.id); len(got) != 0 {
@@ -200,10 +201,10 @@ func (q *queue[Tx]) missing(queue int64, identities ...delivery.Identity) []int 
 }
 
 func exercisePurge[Tx any](q *queue[Tx]) {
-	q.complete(entries(5)...)
-	dead := q.bury(entry("b", 6))
-	pending := q.putIDs(entry("b", 7))[0]
-	q.nextInstant()
+	q.putCompleted(entries(5)...)
+	dead := q.putDead(entry("b", 6))
+	pending := q.putNew(entry("b", 7))[0]
+	q.waitForClockTick()
 	if n := q.purge(time.Hour, 100); n != 0 {
 		q.Errorf("purged %d messages that are younger", n)
 	}
@@ -223,73 +224,75 @@ func exercisePurge[Tx any](q *queue[Tx]) {
 	if s := q.stuck(true); len(s) != 1 || s[0].ID != dead || string(s[0].Data) != "message 6" || len(s[0].History) != 1 {
 		q.Errorf("got dead messages %+v after the purge", s)
 	}
-	if _, claimed := q.claim(10, long); len(claimed) != 1 || claimed[0].ID != pending || string(claimed[0].Data) != "message 7" {
+	if _, claimed := q.claim(10, longLease); len(claimed) != 1 || claimed[0].ID != pending ||
+		string(claimed[0].Data) != "message 7" {
 		q.Errorf("claimed %+v after the purge", claimed)
 	}
 }
 
-// exercisePurgeFromCompletion keeps messages that came in long ago, or were completed long ago and again just now.
+// exercisePurgeFromCompletion requires that Purge counts a message's age from its latest completion. It must keep
+// messages that were just completed, even if they were stored, or completed for the first time, long ago.
 func exercisePurgeFromCompletion[Tx any](q *queue[Tx]) {
-	replayed := q.complete(entry("a", 1))
-	confirmed := q.bury(entry("a", 2))
-	q.putIDs(entry("a", 3))
-	<-time.After(2 * short)
+	replayed := q.putCompleted(entry("a", 1))
+	dead := q.putDead(entry("a", 2))
+	q.putNew(entry("a", 3))
+	<-time.After(2 * shortLease)
 	began := time.Now()
 	_, err := q.db.Replay(q.Context(), q.id, replayed, "again")
 	q.check("replay", err)
-	token, claimed := q.await(2, long)
+	token, claimed := q.waitAndClaim(2, longLease)
 	q.settle(token, delivery.Outcome{ID: claimed[0].ID}, delivery.Outcome{ID: claimed[1].ID})
-	q.completeNow(q.id, confirmed)
-	age := time.Since(began) + short
-	if n := q.purge(age, 10); n != 0 && time.Since(began) < age-pause { // or the machine has been too slow to tell
+	q.forceComplete(q.id, dead)
+	age := time.Since(began) + shortLease
+	if n := q.purge(age, 10); n != 0 && time.Since(began) < age-pollInterval { // a slow machine may purge rightly
 		q.Errorf("purged %d messages that were just completed", n)
-	} else if q.nextInstant(); n+q.purge(0, 10) != 3 {
+	} else if q.waitForClockTick(); n+q.purge(0, 10) != 3 {
 		q.Error("not all messages were purged in the end")
 	}
 }
 
-// repairer is a Database with what "msgpath delivery" needs beyond delivery.Operator.
+// repairer has the methods of a Database that "msgpath delivery" needs in addition to delivery.Operator.
 type repairer interface {
 	Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
 	Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
 	Completed(ctx context.Context, queue int64) (all, kept int64, err error)
 }
 
-// inEachState stores a completed, a dead, a postponed, a failed, a leased and a due message. It skips the test
-// if the database is no repairer.
-func (q *queue[Tx]) inEachState() (repairer, []int64) {
+// putInEachState stores a completed, a dead, a postponed, a failed, a leased and a due message, and returns their ids
+// in that order. It skips the test if the database is not a repairer.
+func (q *queue[Tx]) putInEachState() (repairer, []int64) {
 	r, ok := q.db.(repairer)
 	if !ok {
 		q.Skip("the database has no Retry, Discard and Completed")
 	}
 	var all []int64
 	for i, action := range []delivery.Action{delivery.Done, delivery.Bury, delivery.Release, delivery.Retry} {
-		all = append(all, q.attempt(delivery.Outcome{Action: action, After: time.Hour, Reason: "busy"}, entry("a", i))...)
+		all = append(all, q.putAndSettle(delivery.Outcome{Action: action, After: time.Hour, Reason: "busy"}, entry("a", i))...)
 	}
-	all = append(all, q.putIDs(entry("a", 4))...)
-	q.claim(1, long)
+	all = append(all, q.putNew(entry("a", 4))...)
+	q.claim(1, longLease)
 	due := entry("a", 5)
 	due.Reserve = true
-	return r, append(all, q.putIDs(due)...)
+	return r, append(all, q.putNew(due)...)
 }
 
 func exerciseRetry[Tx any](q *queue[Tx]) {
-	r, all := q.inEachState()
-	for queue, want := range map[int64]int{q.clock: 0, q.id: 2} {
+	r, all := q.putInEachState()
+	for queue, want := range map[int64]int{q.clockID: 0, q.id: 2} {
 		if n, err := r.Retry(q.Context(), queue, all, "is back"); n != want || err != nil {
 			q.Errorf("retried %d messages, want %d; %v", n, want, err)
 		}
 	}
-	if s, want := q.stuck(false)[0], []string{"failed 1: busy", "retried: is back"}; !slices.Equal(q.lines(s.History), want) || s.Attempts != 1 {
+	if s, want := q.stuck(false)[0], []string{"failed 1: busy", "retried: is back"}; !slices.Equal(q.describeHistory(s.History), want) || s.Attempts != 1 {
 		q.Errorf("got %+v, want one attempt and the history %q", s, want)
 	}
-	if _, claimed := q.claim(10, long); !slices.Equal(ids(claimed), []int64{all[2], all[3], all[5]}) {
-		q.Errorf("claimed %v of %v", ids(claimed), all)
+	if _, claimed := q.claim(10, longLease); !slices.Equal(sortedIDs(claimed), []int64{all[2], all[3], all[5]}) {
+		q.Errorf("claimed %v of %v", sortedIDs(claimed), all)
 	}
 }
 
 func exerciseDiscard[Tx any](q *queue[Tx]) {
-	r, all := q.inEachState()
+	r, all := q.putInEachState()
 	requireCompleted := func(wantAll, wantKept int64) {
 		q.Helper()
 		if all, kept, err := r.Completed(q.Context(), q.id); all != wantAll || kept != wantKept || err != nil {
@@ -297,7 +300,7 @@ func exerciseDiscard[Tx any](q *queue[Tx]) {
 		}
 	}
 	requireCompleted(1, 1)
-	for queue, want := range map[int64]int{q.clock: 0, q.id: 1} {
+	for queue, want := range map[int64]int{q.clockID: 0, q.id: 1} {
 		if n, err := r.Discard(q.Context(), queue, all, "malformed"); n != want || err != nil {
 			q.Errorf("discarded %d messages, want %d; %v", n, want, err)
 		}
@@ -306,7 +309,7 @@ func exerciseDiscard[Tx any](q *queue[Tx]) {
 		q.Errorf("got status %+v", s)
 	}
 	requireCompleted(2, 2)
-	q.nextInstant()
+	q.waitForClockTick()
 	q.purge(0, 10)
 	requireCompleted(2, 0)
 	if s := q.state(entry("a", 1)); s != delivery.StateCompleted {
