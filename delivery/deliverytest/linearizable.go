@@ -85,7 +85,8 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 			if time.Since(start) > waitTimeout {
 				return fmt.Errorf("%d of %d messages are completed after %v", completed, messages, waitTimeout)
 			}
-			token, calledAt := newToken(), time.Since(start)
+			token := newToken()
+			calledAt := time.Since(start)
 			var claimed []delivery.Claimed
 			err := q.db.Transact(q.Context(), func(tx Tx) (err error) {
 				lease := time.Duration(rand.IntN(3)) * time.Millisecond
@@ -100,10 +101,12 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 				record(worker, operation{message: c.ID, worker: token}, calledAt, c.Attempt)
 			}
 			for _, c := range claimed {
-				calledAt, ownsLease := time.Since(start), false
+				calledAt := time.Since(start)
+				ownsLease := false
 				err := q.db.Transact(q.Context(), func(tx Tx) error {
 					held, err := q.db.Hold(q.Context(), tx, token, []int64{c.ID})
-					if ownsLease = len(held) == 1; err != nil {
+					ownsLease = len(held) == 1
+					if err != nil {
 						return err
 					}
 					return q.db.Settle(q.Context(), tx, token, []delivery.Outcome{{ID: c.ID, Action: delivery.Done}})

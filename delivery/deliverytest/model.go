@@ -48,7 +48,10 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 	runs := 0
 	rapid.Check(q.T, func(t *rapid.T) {
 		runs++
-		m := &model[Tx]{tenants: []string{fmt.Sprint("a", runs), fmt.Sprint("b", runs)}, messages: make(map[int64]*modelMessage)}
+		m := &model[Tx]{
+			tenants:  []string{fmt.Sprint("a", runs), fmt.Sprint("b", runs)},
+			messages: make(map[int64]*modelMessage),
+		}
 		if len(passedRuns) < 2 {
 			m.queue = newQueue(t, q.backend, q.db, fmt.Sprint(q.Name(), runs))
 		} else {
@@ -78,7 +81,8 @@ func (m *model[Tx]) drawPut(t *rapid.T) {
 		all = append(all, e)
 	}
 	for i, r := range m.put(all...) {
-		e, knownID := all[i], int64(0)
+		e := all[i]
+		knownID := int64(0)
 		for id, old := range m.messages {
 			if old.entry.Tenant == e.Tenant && old.entry.Identity == e.Identity {
 				knownID = id
@@ -89,7 +93,9 @@ func (m *model[Tx]) drawPut(t *rapid.T) {
 			m.messages[r.ID] = &modelMessage{entry: e}
 		} else {
 			old := m.messages[knownID]
-			want.Answer, want.ID, want.State = delivery.Duplicate, knownID, old.state
+			want.Answer = delivery.Duplicate
+			want.ID = knownID
+			want.State = old.state
 			if old.entry.Fingerprint != e.Fingerprint {
 				want.Answer = delivery.Conflict
 			}
@@ -127,7 +133,8 @@ func (m *model[Tx]) drawClaim(t *rapid.T) {
 		if c.Attempt != w.attempts || c.Abandoned != w.abandoned || string(c.Data) != string(w.entry.Data) {
 			t.Fatalf("claimed %+v, want %+v", c, *w)
 		}
-		w.token, w.expired, w.abandoned = token, false, false
+		w.token = token
+		w.expired, w.abandoned = false, false
 	}
 }
 
@@ -155,7 +162,8 @@ func (m *model[Tx]) drawIDs(t *rapid.T) (some []int64) {
 
 // drawRenew renews a claim, or lets it expire as if its worker had crashed.
 func (m *model[Tx]) drawRenew(t *rapid.T) {
-	token, crash := m.drawToken(t), rapid.Bool().Draw(t, "crash")
+	token := m.drawToken(t)
+	crash := rapid.Bool().Draw(t, "crash")
 	lease := longLease
 	if crash {
 		lease = instantLease
@@ -186,7 +194,8 @@ func (m *model[Tx]) drawSettle(t *rapid.T) {
 			continue
 		}
 		owned = append(owned, id)
-		w.token, w.later = 0, o.After > 0
+		w.token = 0
+		w.later = o.After > 0
 		switch o.Action {
 		case delivery.Done:
 			w.state = delivery.StateCompleted
@@ -237,7 +246,10 @@ func (m *model[Tx]) drawReplay(t *rapid.T) {
 // restart makes a dead or completed message due again, and adds event to its history.
 func (w *modelMessage) restart(event string) {
 	w.history = append(w.history, event)
-	w.state, w.attempts, w.token, w.later, w.abandoned = delivery.StatePending, 0, 0, false, false
+	w.state = delivery.StatePending
+	w.attempts = 0
+	w.token = 0
+	w.later, w.abandoned = false, false
 }
 
 func (m *model[Tx]) drawComplete(t *rapid.T) {

@@ -244,9 +244,13 @@ func exercisePurgeFromCompletion[Tx any](q *queue[Tx]) {
 	q.settle(token, delivery.Outcome{ID: claimed[0].ID}, delivery.Outcome{ID: claimed[1].ID})
 	q.forceComplete(q.id, dead)
 	age := time.Since(began) + shortLease
-	if n := q.purge(age, 10); n != 0 && time.Since(began) < age-pollInterval { // a slow machine may purge rightly
+	n := q.purge(age, 10)
+	if n != 0 && time.Since(began) < age-pollInterval { // on a slow machine, the messages may really be that old
 		q.Errorf("purged %d messages that were just completed", n)
-	} else if q.waitForClockTick(); n+q.purge(0, 10) != 3 {
+		return
+	}
+	q.waitForClockTick()
+	if n+q.purge(0, 10) != 3 {
 		q.Error("not all messages were purged in the end")
 	}
 }
@@ -267,7 +271,8 @@ func (q *queue[Tx]) putInEachState() (repairer, []int64) {
 	}
 	var all []int64
 	for i, action := range []delivery.Action{delivery.Done, delivery.Bury, delivery.Release, delivery.Retry} {
-		all = append(all, q.putAndSettle(delivery.Outcome{Action: action, After: time.Hour, Reason: "busy"}, entry("a", i))...)
+		outcome := delivery.Outcome{Action: action, After: time.Hour, Reason: "busy"}
+		all = append(all, q.putAndSettle(outcome, entry("a", i))...)
 	}
 	all = append(all, q.putNew(entry("a", 4))...)
 	q.claim(1, longLease)
