@@ -13,55 +13,56 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// offerAcceptance adds a note on how to accept the rises among causes, if there are any.
-func (j *judgement) offerAcceptance(causes []diff.Cause) {
+// noteHowToAcceptRises adds a note on how to accept a rise, if any of causes is a rise in work per message.
+func (j *judgement) noteHowToAcceptRises(causes []diff.Cause) {
 	rises := slices.DeleteFunc(slices.Clone(causes), func(c diff.Cause) bool { return c.Better })
 	if len(rises) == 0 {
 		return
 	}
 	alternative := ""
-	if !slices.ContainsFunc(rises, func(c diff.Cause) bool { return !failsForAllocations(c) }) {
+	if !slices.ContainsFunc(rises, func(c diff.Cause) bool { return !isAllocationRise(c) }) {
 		alternative = `; to let all allocations pass, write "allocations: advisory" into ` + trace.SettingsFile
 	}
 	j.note("to accept an intended rise, run %s --update and commit %s%s", j.Name, lockFile, alternative)
 }
 
-func (j *judgement) offerRemoval() {
+func (j *judgement) noteHowToRecordRemoval() {
 	j.note("to record a removed or renamed benchmark, run %s --update and commit %s", j.Name, lockFile)
 }
 
-// noteExceeded adds a note if a cause fails although the lock accepts a rise in each of its series. The measured
-// counts then exceed the accepted ones.
-func (j *judgement) noteExceeded(causes []diff.Cause, accepted, after verdict.Record) {
-	marked := evidence.Match(accepted, after).Before
-	isUnmarked := func(p diff.Change) bool { return !marked.Has(p.Series) }
+// noteExceedsAccepted explains a rise that fails although msgpath.lock accepts a rise in each benchmark that shows it.
+// That happens if the measured counts, in after, exceed the counts that the lock accepts, in accepted.
+func (j *judgement) noteExceedsAccepted(causes []diff.Cause, accepted, after verdict.Record) {
+	acceptedIndex := evidence.Match(accepted, after).Before
+	lacksAcceptedRise := func(p diff.Change) bool { return !acceptedIndex.Has(p.Series) }
 	for _, cause := range causes {
-		if !cause.Better && !slices.ContainsFunc(cause.Places, isUnmarked) {
+		if !cause.Better && !slices.ContainsFunc(cause.Places, lacksAcceptedRise) {
 			j.note("%s accepts a rise, but the measured counts exceed those that it records", lockFile)
 		}
 	}
 }
 
-// noteUnknownSize recommends b.SetBytes if the number of copies rose and the message size is inferred from copies. A
-// chunk then counts as a message, so smaller chunks look like more copies.
-func (j *judgement) noteUnknownSize(result diff.Result, after verdict.Record) {
+// noteHowToDeclareSize recommends b.SetBytes if the number of copies rose in a benchmark that declares no message size.
+// The trace then infers the size from the copies and may take a chunk for a whole message. Code that copies the same
+// bytes in smaller chunks would seem to copy each message more often.
+func (j *judgement) noteHowToDeclareSize(result diff.Result, after verdict.Record) {
 	isInferred := make(map[verdict.Series]bool)
 	for _, run := range after.Runs {
 		isInferred[run.Series] = run.SizeFrom == verdict.SizeFromCopies
 	}
-	// More chunks have more headers. If the copied bytes grew by more than this factor, chunking is not the cause.
+	// Each chunk may have a header, so smaller chunks can add a few bytes. Growth beyond this factor has another cause.
 	const maxHeaderGrowth = 1.1
-	copiesMore := make(map[verdict.Series]bool)
+	copiesMoreBytes := make(map[verdict.Series]bool)
 	for _, t := range result.Totals {
-		copiesMore[t.Series] = slices.ContainsFunc(t.Rows, func(row diff.Total) bool {
+		copiesMoreBytes[t.Series] = slices.ContainsFunc(t.Rows, func(row diff.Total) bool {
 			return event.Of(row.Event) == event.Copy && row.Unit == "bytes" && row.After > maxHeaderGrowth*row.Before
 		})
 	}
-	mayBeChunks := func(p diff.Change) bool {
-		return event.Of(p.Event) == event.Copy && isInferred[p.Series] && !copiesMore[p.Series]
+	mayBeSmallerChunks := func(p diff.Change) bool {
+		return event.Of(p.Event) == event.Copy && isInferred[p.Series] && !copiesMoreBytes[p.Series]
 	}
 	for _, cause := range result.Causes {
-		if !cause.Better && slices.ContainsFunc(cause.Places, mayBeChunks) {
+		if !cause.Better && slices.ContainsFunc(cause.Places, mayBeSmallerChunks) {
 			j.note("if the same bytes are only copied in smaller chunks, declare the message size with b.SetBytes")
 		}
 	}

@@ -25,18 +25,18 @@ const maxUnusedAge = 7 * 24 * time.Hour
 // variables are part of the cache key, because the code under test may read them.
 var ignoredEnvVar = regexp.MustCompile(`^((PWD|OLDPWD|SHLVL|_|COLUMNS|LINES|WINDOWID)=|TERM|ITERM_|TMUX|SSH_|VSCODE_|XDG_SESSION_|GIT_|GITHUB_|RUNNER_|ACTIONS_)`)
 
-// A cache keeps the traces of a base. It only saves time, so it ignores a directory that cannot be
-// read or written. Its zero value keeps nothing.
+// A cache stores benchmark traces of the base, the commit with which the working tree is compared. It only saves time,
+// so it ignores a directory that cannot be read or written. Its zero value stores nothing.
 //
-// A trace is valid while the commit, msgpath, the toolchain, the settings, the environment, the test files
-// and the files that both sides share are unchanged.
+// A cached trace is reused while all of these are unchanged: the commit, the msgpath executable, the toolchain, the
+// settings, the environment, the test files, and the files that the base takes from the working tree.
 type cache struct {
 	dir          string // "" if the user has no cache directory
 	inputsDigest []byte // a digest of the inputs that all traces of the base depend on
 }
 
 // openCache returns the cache for the base at commit. untracked lists the files and directories that git does not
-// track, which both sides therefore share.
+// track. The commit has no version of them, so the base uses those of the working tree.
 func openCache(c *change.Change, commit string, untracked []string) (cache, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -59,7 +59,7 @@ func openCache(c *change.Change, commit string, untracked []string) (cache, erro
 		writeFileStats(sum, path)
 	}
 	opened := cache{dir: filepath.Join(dir, "msgpath", "check"), inputsDigest: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
-	opened.evict()
+	opened.evictUnused()
 	return opened, nil
 }
 
@@ -108,7 +108,7 @@ func (c cache) get(key string) []byte {
 	if c.dir == "" {
 		return nil
 	}
-	_ = os.Chtimes(c.file(key), time.Time{}, time.Now()) // mark the file as used, so that evict keeps it
+	_ = os.Chtimes(c.file(key), time.Time{}, time.Now()) // mark the file as used, so that evictUnused keeps it
 	data, err := os.ReadFile(c.file(key))
 	if err != nil {
 		return nil
@@ -127,7 +127,7 @@ func (c cache) put(key string, data []byte) {
 	}
 }
 
-func (c cache) evict() {
+func (c cache) evictUnused() {
 	entries, _ := os.ReadDir(c.dir)
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > maxUnusedAge {

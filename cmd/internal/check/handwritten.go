@@ -10,8 +10,9 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// noteHandWritten adds a note that names the hand-written encode and decode methods behind the failing rises. A trace
-// counts such a method by its name, so it cannot tell added work from uncounted work that has moved into the method:
+// noteHandWritten adds a note that names the hand-written encode and decode methods whose calls rose in causes. A trace
+// recognizes such a method by its name, and counts each call as an encode or decode. So the count also rises if a
+// change only moves existing code from an ordinary function, which is not counted, into such a method:
 //
 //	buf = appendPacket(buf, p)  =>  buf = p.MarshalAppend(buf)
 func (j *judgement) noteHandWritten(causes []diff.Cause, before, after verdict.Record) {
@@ -24,7 +25,7 @@ func (j *judgement) noteHandWritten(causes []diff.Cause, before, after verdict.R
 			}
 			onBase, onHead := handWrittenAt(before, p.Place), handWrittenAt(after, p.Place)
 			if onHead.total <= onBase.total {
-				continue // the methods have at most been renamed
+				continue // there are no more calls in total, so at most a method was renamed
 			}
 			for _, method := range slices.Sorted(maps.Keys(onHead.byMethod)) {
 				if onHead.byMethod[method] > onBase.byMethod[method] {
@@ -35,16 +36,16 @@ func (j *judgement) noteHandWritten(causes []diff.Cause, before, after verdict.R
 	}
 }
 
-// handWritten counts the calls of hand-written methods per message.
-type handWritten struct {
+// handWrittenCalls counts the calls of hand-written methods per message.
+type handWrittenCalls struct {
 	total    float64
-	byMethod map[string]float64 // empty for a lock, which has no call stacks
+	byMethod map[string]float64 // empty if the record comes from msgpath.lock, which has no call stacks
 }
 
 // handWrittenAt sums the calls of hand-written methods for at.Series and at.Event, over all call sites in the
 // first run of r.
-func handWrittenAt(r verdict.Record, at verdict.Place) handWritten {
-	w := handWritten{byMethod: make(map[string]float64)}
+func handWrittenAt(r verdict.Record, at verdict.Place) handWrittenCalls {
+	w := handWrittenCalls{byMethod: make(map[string]float64)}
 	isAt := func(p verdict.Place, run int) bool { return run == 1 && p.Series == at.Series && p.Event == at.Event }
 	for _, f := range r.Facts {
 		if isAt(f.Place, f.Run) {

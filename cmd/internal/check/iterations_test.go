@@ -20,7 +20,7 @@ func TestCPUTimeOfTheCostliestSubBenchmarkChoosesTheIterations(t *testing.T) {
 		for _, seconds := range tt.seconds {
 			probe.Samples = append(probe.Samples, verdict.Sample{Metric: verdict.CPUTime, Value: seconds})
 		}
-		allowed := append(lengthsFor(probe), runLength{iterations: probeIterations})
+		allowed := append(allowedRunLengths(probe), runLength{iterations: probeIterations})
 		if got := allowed[0].iterations; got != tt.want {
 			t.Errorf("%v: %d iterations, want %d", tt.seconds, got, tt.want)
 		}

@@ -15,19 +15,24 @@ import (
 )
 
 const (
-	roundSeconds       = 0.1 // how long one side runs in a round, without the benchmark's set-up
-	shortRunIterations = 2   // with 1, go test would call the benchmark function only once
+	// roundSeconds is how long a benchmark runs in one round on one side, without its set-up. The sides are the working
+	// tree and the base commit with which it is compared.
+	roundSeconds = 0.1
+
+	// shortRunIterations is the length of a run that shows the cost of start-up and set-up. With 1, go test would call
+	// the benchmark function only once, whereas a longer run calls a function that loops over b.N twice.
+	shortRunIterations = 2
 )
 
-// timings are the result of session.time. The CPU times come from interleaved pairs of untraced processes.
+// timings are the result of session.measureCPUTimes. The two sides take turns, and run without tracing.
 type timings struct {
-	// If a benchmark fails, even in the pilot of rounds.Choose, before and after hold only that benchmark's run.
+	// If a benchmark fails, even while rounds.Choose measures its noise, before and after hold only its run.
 	before, after verdict.Record
 
 	timedCount, totalCount int // how many series were timed, and how many are valid in the working tree
 }
 
-// A timedSeries is a series whose CPU time is compared.
+// A timedSeries is a series, which is a benchmark or sub-benchmark, whose CPU time is compared.
 type timedSeries struct {
 	verdict.Run
 	before, after *side
@@ -41,16 +46,16 @@ type timingFailure struct {
 	side   *side
 }
 
-// time measures the CPU time of the series that both sides run with the same workload.
-func (s *session) time(ctx context.Context, trials []trial) (t timings, err error) {
+// measureCPUTimes measures the CPU time of the series that both sides run with the same workload.
+func (s *session) measureCPUTimes(ctx context.Context, trials []trial) (t timings, err error) {
 	if !s.Times {
 		return t, nil
 	}
 	var all []timedSeries
 	for _, tried := range qualifySharedNames(trials) {
-		t.totalCount += len(tried.after.valid())
-		for _, run := range tried.after.valid() {
-			if tried.hasSameWorkload(run) && hasSeries(tried.before.valid(), run) {
+		t.totalCount += len(tried.after.validRows())
+		for _, run := range tried.after.validRows() {
+			if tried.hasSameWorkload(run) && hasSeries(tried.before.validRows(), run) {
 				base, err := s.sideOf(tried.versionOf(run), tried.Package)
 				if err != nil {
 					return t, err
@@ -64,20 +69,20 @@ func (s *session) time(ctx context.Context, trials []trial) (t timings, err erro
 		return t, nil
 	}
 	t.before, t.after, err = s.timeRounds(ctx, all)
-	failed, ok := errors.AsType[*timingFailure](err)
+	timingErr, ok := errors.AsType[*timingFailure](err)
 	if !ok {
 		return t, err
 	}
-	s.log.logf("in %s, %s %v\n%s", failed.side.Name, fullName(failed.series.Run), failed.failure, failed.output)
-	// Both sides get a run, or the benchmark would seem to have vanished.
+	s.log.logf("in %s, %s %v\n%s", timingErr.side.Name, fullName(timingErr.series.Run), timingErr.failure, timingErr.output)
+	// Record a run for both sides. If only one had a run, the benchmark would seem to have vanished.
 	runOf := func(side *side) verdict.Record {
-		run := verdict.Run{Series: failed.series.Series, Number: 1, Format: string(format.GoTest)}
-		if side == failed.side {
-			run.Unusable = fmt.Sprintf("the benchmark %v without tracing", failed.failure)
+		run := verdict.Run{Series: timingErr.series.Series, Number: 1, Format: string(format.GoTest)}
+		if side == timingErr.side {
+			run.Unusable = fmt.Sprintf("the benchmark %v without tracing", timingErr.failure)
 		}
 		return verdict.Record{Runs: []verdict.Run{run}}
 	}
-	t.before, t.after = runOf(failed.series.before), runOf(failed.series.after)
+	t.before, t.after = runOf(timingErr.series.before), runOf(timingErr.series.after)
 	return t, nil
 }
 
@@ -137,7 +142,7 @@ func (t timedSeries) timeBothSides(ctx context.Context, round int) (before, afte
 
 func (s *side) iterationsPerRound(ctx context.Context, row verdict.Run) int {
 	r := gotree.Run{Benchmarks: []string{fullName(row)}, Benchtime: fmt.Sprint(roundSeconds, "s")}
-	result, _ := s.run(ctx, program{pkg: row.Package}, r) // if the benchmark fails, the first round reports that
+	result, _ := s.run(ctx, binaryKey{pkg: row.Package}, r) // if the benchmark fails, the first round reports that
 	if perIteration := slices.Max(iterationTimes(result.Output)); perIteration > 0 {
 		return int(min(roundSeconds/perIteration, 1e9)) + 1
 	}
@@ -147,11 +152,11 @@ func (s *side) iterationsPerRound(ctx context.Context, row verdict.Run) int {
 // cpuTime returns the CPU time of one iteration.
 //
 // Only the total CPU time of a process is known, so cpuTime subtracts the total of a short run, which has the same
-// start-up and set-up. Each round makes its own short run, because an error in a shared one would bias all rounds.
-// Work under b.StopTimer within the loop counts too.
+// start-up and set-up. Each round makes its own short run, because the noise in a shared one would bias all rounds.
+// The result includes work that the loop does while the timer is stopped with b.StopTimer.
 func (s *side) cpuTime(ctx context.Context, row verdict.Run, iterations int) (seconds float64, err error) {
 	total := func(iterations int) (float64, error) {
-		result, err := s.run(ctx, program{pkg: row.Package}, benchmarkRun([]string{fullName(row)}, iterations))
+		result, err := s.run(ctx, binaryKey{pkg: row.Package}, benchmarkRun([]string{fullName(row)}, iterations))
 		if err == nil && !bytes.Contains(result.Output, []byte(fullName(row))) {
 			return 0, &failure{kind: didNotRun, output: string(result.Output)}
 		}
