@@ -7,10 +7,11 @@ import (
 	"unicode"
 )
 
-// storable returns error texts as the database can store them: unchanged, or in ASCII if its encoding refuses one.
-// That depends on the driver and the connection too, so it asks the server through try, which must not abort the
-// caller's transaction. Any other error is left for the caller's write to report.
-func storable(texts []string, try func(statement) error) []string {
+// storableTexts returns error texts in a form that the database can store: unchanged, or all escaped to ASCII if the
+// database's encoding rejects one of them. That also depends on the driver and the connection, so storableTexts sends
+// the texts to the server through try, which must not abort the caller's transaction. An error of try that is not
+// about the encoding is ignored, and left for the caller's write to report.
+func storableTexts(texts []string, try func(statement) error) []string {
 	escaped := make([]string, len(texts))
 	for i, text := range texts {
 		escaped[i] = toASCII(text)
@@ -19,13 +20,13 @@ func storable(texts []string, try func(statement) error) []string {
 		return texts
 	}
 	err := try(statement{sql: "SELECT cardinality($1::text[])", args: []any{texts}})
-	if code(err) == untranslatable || code(err) == invalidBytes {
+	if sqlState(err) == codeUntranslatable || sqlState(err) == codeInvalidBytes {
 		return escaped
 	}
 	return texts
 }
 
-// toASCII replaces the other characters of text with Go's escapes, such as \u20ac.
+// toASCII replaces the non-ASCII characters of text with Go's escapes, such as \u20ac.
 func toASCII(text string) string {
 	var b strings.Builder
 	for _, r := range text {

@@ -9,22 +9,22 @@ import (
 
 // SQLSTATE codes.
 const (
-	serialization      = "40001"
-	deadlock           = "40P01"
-	notSupported       = "0A000"
-	invalidBytes       = "22021"
-	untranslatable     = "22P05"
-	readOnly           = "25006"
-	failedTransaction  = "25P02"
-	unknownStatement   = "26000"
-	duplicateStatement = "42P05"
-	lockTimeout        = "55P03"
-	leaseLost          = "MP001" // raised by delivery_take
+	codeSerializationFailure = "40001"
+	codeDeadlock             = "40P01"
+	codeNotSupported         = "0A000"
+	codeInvalidBytes         = "22021"
+	codeUntranslatable       = "22P05"
+	codeReadOnly             = "25006"
+	codeFailedTransaction    = "25P02"
+	codeUnknownStatement     = "26000"
+	codeDuplicateStatement   = "42P05"
+	codeLockTimeout          = "55P03"
+	codeLeaseLost            = "MP001" // raised by delivery_take
 )
 
 var (
-	errIgnored = errors.New("postgres: a statement of the handler failed, and the handler returned nil")
-	errEnded   = errors.New("postgres: the handler has ended the transaction")
+	errIgnoredFailure = errors.New("postgres: a statement of the handler failed, and the handler returned nil")
+	errEndedByHandler = errors.New("postgres: the handler has ended the transaction")
 )
 
 // serverError is an error of the server, as pgx and lib/pq return it.
@@ -33,30 +33,32 @@ type serverError interface {
 	SQLState() string
 }
 
-// code returns the SQLSTATE of err, or "".
-func code(err error) string {
+// sqlState returns the SQLSTATE of err, or "".
+func sqlState(err error) string {
 	if e, ok := errors.AsType[serverError](err); ok {
 		return e.SQLState()
 	}
 	return ""
 }
 
-// explained is an error that has been through explain.
-type explained struct{ error }
+// explainedError marks an error that explain has wrapped, so that explain does not wrap it again.
+type explainedError struct{ error }
 
-func (e explained) Unwrap() error { return e.error }
+func (e explainedError) Unwrap() error { return e.error }
 
-// explain adds to an error of the server what workers and operators need to know about it.
+// explain wraps a serialization failure or a deadlock in delivery.ErrGaveWay, and adds the remedy to the errors that
+// prepared statements cause behind PgBouncer. It returns other errors unchanged.
 func explain(err error) error {
-	if _, done := errors.AsType[explained](err); done {
+	if _, done := errors.AsType[explainedError](err); done {
 		return err
 	}
-	switch code(err) {
-	case serialization, deadlock:
-		return explained{fmt.Errorf("%w: %w", delivery.ErrGaveWay, err)}
-	case unknownStatement, duplicateStatement:
-		return explained{fmt.Errorf("%w: behind PgBouncer in transaction mode, add default_query_exec_mode=exec to "+
-			"pgx's connection string, or set max_prepared_statements in PgBouncer 1.21 or later", err)}
+	switch sqlState(err) {
+	case codeSerializationFailure, codeDeadlock:
+		return explainedError{fmt.Errorf("%w: %w", delivery.ErrGaveWay, err)}
+	case codeUnknownStatement, codeDuplicateStatement:
+		return explainedError{fmt.Errorf(
+			"%w: behind PgBouncer in transaction mode, add default_query_exec_mode=exec to "+
+				"pgx's connection string, or set max_prepared_statements in PgBouncer 1.21 or later", err)}
 	}
 	return err
 }

@@ -295,7 +295,7 @@ func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h deli
 
 func TestHandlerCallsTransact(t *testing.T) { onBoth(t, callsTransact, callsTransact) }
 
-// The only seat is the handler's. A wrapper that embeds the interface claims through Transact too.
+// The only slot is the handler's. A wrapper that embeds the interface claims through Transact too.
 func callsTransact[Tx any](t *testing.T, c client[Tx], url string) {
 	a := c.start(t, url+"&pool_max_conns=2")
 	type wrapper struct{ delivery.Database[Tx] }

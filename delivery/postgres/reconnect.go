@@ -7,23 +7,25 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// pgx has two families of constructors, and the application may have used either. The Config of a pool or connection
-// must go back to the family that made it: NewWithConfig and ConnectConfig panic for that of New2 and Connect2.
-// pgx does not yet promise that the latter are stable, so check this file at each update of it.
+// pgx has two families of constructors, and the application may have used either. A Config must be passed to the
+// family that made it: NewWithConfig and ConnectConfig panic for a Config from New2 or Connect2. pgx does not yet
+// promise that New2 and Connect2 are stable, so check this file whenever pgx is updated.
 
-// poolOfOneLike returns an empty pool of one connection, with the other settings and the hooks of pool.
+// poolOfOneLike returns a new, empty pool of size 1 with the other settings and the hooks of pool.
 func poolOfOneLike(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Pool, error) {
 	config := pool.Config() // a deep copy
 	if options := config.New2Options; options != nil {
 		options.MaxConns = 1
-		options.MinConns, options.MinIdleConns = new(int32(0)), new(int32(0)) // nil would leave those of the connection string
+		// A nil would keep the connection string's value.
+		options.MinConns, options.MinIdleConns = new(int32(0)), new(int32(0))
 		return pgxpool.New2(ctx, config.ConnString(), *options)
 	}
 	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
 	return pgxpool.NewWithConfig(ctx, config)
 }
 
-// connectLike opens a connection with the settings and hooks of conn. The hooks of a pool above conn do not run.
+// connectLike opens a connection with the settings and hooks of conn. If conn is from a pool, the pool's hooks do
+// not run.
 func connectLike(ctx context.Context, conn *pgx.Conn) (*pgx.Conn, error) {
 	config := conn.Config()
 	if options := config.Connect2Options; options != nil {

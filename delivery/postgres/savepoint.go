@@ -12,32 +12,33 @@ import (
 // transaction is a pgx.Tx in which handlers write one after another.
 type transaction struct {
 	pgx.Tx
-	savepoint string // of the last handler that has set one
-	committed bool   // by a statement of a handler, too early: what follows is committed statement by statement
+	lastSavepoint  string // name of the savepoint that a handler set last, or ""
+	committedEarly bool   // a handler has executed COMMIT, so each further statement commits by itself
 }
 
-// savepoint sets the savepoint with the first statement of write, so
+// savepoint implements client. The savepoint is set with the first statement of write, so
 // that a handler without statements costs nothing.
 func (pgxClient) savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) error) (err error) {
 	t, ok := tx.(*transaction)
 	if !ok { // the application's own transaction, or a savepoint within a savepoint
 		return pgx.BeginFunc(ctx, tx, write)
 	}
-	s := &savepoint{handlerTx: handlerTx{t.Tx}, ctx: ctx, outer: t}
+	s := &savepointTx{handlerTx: handlerTx{t.Tx}, ctx: ctx, outer: t}
 	returned := false
 	defer func() {
-		status := t.Conn().PgConn().TxStatus()
-		if status == 'I' && !t.committed {
-			err = errors.Join(err, errEnded, t.Rollback(context.WithoutCancel(ctx)))
-			return // now t refuses every statement, and nothing is completed
+		status := t.Conn().PgConn().TxStatus() // 'I' outside a transaction, 'E' in a failed one
+		if status == 'I' && !t.committedEarly {
+			err = errors.Join(err, errEndedByHandler, t.Rollback(context.WithoutCancel(ctx)))
+			return // after the rollback t refuses every statement, so no message is completed
 		}
 		failed := status == 'E'
 		if failed && returned && err == nil {
-			err = errIgnored
+			err = errIgnoredFailure
 		}
 		if s.name != "" && (failed || err != nil || !returned) {
-			if _, undo := t.Exec(context.WithoutCancel(ctx), "ROLLBACK TO SAVEPOINT "+s.name); undo != nil {
-				err = errors.Join(err, fmt.Errorf("postgres: roll back to savepoint: %w", undo))
+			if _, rollbackErr := t.Exec(context.WithoutCancel(ctx),
+				"ROLLBACK TO SAVEPOINT "+s.name); rollbackErr != nil {
+				err = errors.Join(err, fmt.Errorf("postgres: roll back to savepoint: %w", rollbackErr))
 			}
 		}
 	}()
@@ -46,35 +47,37 @@ func (pgxClient) savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) er
 	return err
 }
 
-// savepoint is the transaction that a handler sees when it shares one.
-type savepoint struct {
+// savepointTx is the pgx.Tx that a handler gets in a shared transaction. It sets its savepoint on first use.
+type savepointTx struct {
 	handlerTx
-	ctx   context.Context // for the savepoint, whatever context a handler gives its statements
+	ctx   context.Context // used by ensureSet, whatever context the handler gives its statements
 	outer *transaction
-	name  string // "": it is not set
+	name  string // name of the savepoint; "" until it is set
 }
 
-// begin returns the statements that set the savepoint, if no statement has set it yet. The savepoint
-// of the handler before is released only now, which saves a round trip. It has another name: if these
-// statements never reach the server, a rollback must fail instead of undoing that handler's work too.
-func (s *savepoint) begin() []string {
+// takeSetupSQL returns the statements that set the savepoint, which the caller must send. Later calls return nil.
+//
+// The statements also release the previous handler's savepoint, which saves a round trip. The two savepoints have
+// different names: if the statements never reach the server, a rollback must fail instead of undoing the previous
+// handler's work too.
+func (s *savepointTx) takeSetupSQL() []string {
 	if s.name != "" {
 		return nil
 	}
-	last := s.outer.savepoint
+	last := s.outer.lastSavepoint
 	if s.name = "delivery_a"; last == s.name {
 		s.name = "delivery_b"
 	}
-	s.outer.savepoint = s.name
+	s.outer.lastSavepoint = s.name
 	if last == "" {
 		return []string{"SAVEPOINT " + s.name}
 	}
 	return []string{"RELEASE SAVEPOINT " + last, "SAVEPOINT " + s.name}
 }
 
-// ready sets the savepoint in a round trip of its own.
-func (s *savepoint) ready() error {
-	for _, sql := range s.begin() {
+// ensureSet sets the savepoint unless it is set already, without batching it with a statement of the handler.
+func (s *savepointTx) ensureSet() error {
+	for _, sql := range s.takeSetupSQL() {
 		if _, err := s.Tx.Exec(s.ctx, sql); err != nil {
 			return fmt.Errorf("postgres: set savepoint: %w", err)
 		}
@@ -82,35 +85,35 @@ func (s *savepoint) ready() error {
 	return nil
 }
 
-// Exec implements pgx.Tx. A statement that the connection has prepared is sent together with the
-// savepoint. Others are not, because an error while they are prepared would come first,
-// and end the whole transaction.
-func (s *savepoint) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.CommandTag, err error) {
-	known := knownTo(s.Tx.Conn())
+// Exec implements pgx.Tx. A statement that the connection has prepared is sent in one batch with SAVEPOINT.
+// Other statements are not: pgx would prepare them before the savepoint is set, and an error
+// at that point would abort the whole transaction.
+func (s *savepointTx) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.CommandTag, err error) {
+	known := knownStatements(s.Tx.Conn())
 	if s.name != "" || !known[sql] || ctx.Err() != nil || !batchable(args) {
-		if err := s.ready(); err != nil {
+		if err := s.ensureSet(); err != nil {
 			return tag, err
 		}
 		tag, err = s.Tx.Exec(ctx, sql, args...)
 	} else {
 		var batch pgx.Batch
-		for _, begin := range s.begin() {
-			batch.Queue(begin)
+		for _, setup := range s.takeSetupSQL() {
+			batch.Queue(setup)
 		}
 		batch.Queue(sql, args...).Exec(func(t pgconn.CommandTag) error { tag = t; return nil })
 		err = s.Tx.SendBatch(ctx, &batch).Close()
 	}
-	s.outer.committed = s.outer.committed || tag.String() == "COMMIT"
+	s.outer.committedEarly = s.outer.committedEarly || tag.String() == "COMMIT"
 	if err != nil {
 		delete(known, sql)
-	} else if len(known) < maxKnown {
+	} else if len(known) < maxKnownStatements {
 		known[sql] = true
 	}
 	return tag, err
 }
 
-// batchable reports whether args can be those of a statement in a batch: there are some, and they do
-// not begin with an option.
+// batchable reports whether a statement with args can be sent in a batch: args must not be empty, and must
+// not begin with a query option of pgx.
 func batchable(args []any) bool {
 	if len(args) == 0 {
 		return false
@@ -122,11 +125,11 @@ func batchable(args []any) bool {
 	return true
 }
 
-// maxKnown is less than the number of statements that a connection keeps prepared.
-const maxKnown = 256
+// maxKnownStatements is less than the number of statements that a connection keeps prepared.
+const maxKnownStatements = 256
 
-// knownTo returns the statements that have worked on a connection.
-func knownTo(conn *pgx.Conn) map[string]bool {
+// knownStatements returns the set of statements that have succeeded on conn, and that Exec takes to be prepared.
+func knownStatements(conn *pgx.Conn) map[string]bool {
 	data := conn.PgConn().CustomData()
 	known, ok := data["msgpath/delivery"].(map[string]bool)
 	if !ok {
@@ -137,68 +140,70 @@ func knownTo(conn *pgx.Conn) map[string]bool {
 }
 
 // Query implements pgx.Tx.
-func (s *savepoint) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
-	if err := s.ready(); err != nil {
+func (s *savepointTx) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
+	if err := s.ensureSet(); err != nil {
 		return nil, err
 	}
 	return s.Tx.Query(ctx, sql, args...)
 }
 
 // QueryRow implements pgx.Tx.
-func (s *savepoint) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
-	_ = s.ready() // the query fails too
+func (s *savepointTx) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
+	_ = s.ensureSet() // after an error, the query fails too
 	return s.Tx.QueryRow(ctx, sql, args...)
 }
 
 // SendBatch implements pgx.Tx.
-func (s *savepoint) SendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults {
-	_ = s.ready() // the batch fails too
+func (s *savepointTx) SendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults {
+	_ = s.ensureSet() // after an error, the batch fails too
 	return s.Tx.SendBatch(ctx, b)
 }
 
 // CopyFrom implements pgx.Tx.
-func (s *savepoint) CopyFrom(ctx context.Context, table pgx.Identifier, columns []string, rows pgx.CopyFromSource) (int64, error) {
-	if err := s.ready(); err != nil {
+func (s *savepointTx) CopyFrom(
+	ctx context.Context, table pgx.Identifier, columns []string, rows pgx.CopyFromSource,
+) (int64, error) {
+	if err := s.ensureSet(); err != nil {
 		return 0, err
 	}
 	return s.Tx.CopyFrom(ctx, table, columns, rows)
 }
 
 // Prepare implements pgx.Tx.
-func (s *savepoint) Prepare(ctx context.Context, name, sql string) (*pgconn.StatementDescription, error) {
-	if err := s.ready(); err != nil {
+func (s *savepointTx) Prepare(ctx context.Context, name, sql string) (*pgconn.StatementDescription, error) {
+	if err := s.ensureSet(); err != nil {
 		return nil, err
 	}
 	return s.Tx.Prepare(ctx, name, sql)
 }
 
 // LargeObjects implements pgx.Tx.
-func (s *savepoint) LargeObjects() pgx.LargeObjects {
-	_ = s.ready() // later statements fail too
+func (s *savepointTx) LargeObjects() pgx.LargeObjects {
+	_ = s.ensureSet() // after an error, later statements fail too
 	return s.Tx.LargeObjects()
 }
 
 // Conn implements pgx.Tx.
-func (s *savepoint) Conn() *pgx.Conn {
-	_ = s.ready() // later statements fail too
+func (s *savepointTx) Conn() *pgx.Conn {
+	_ = s.ensureSet() // after an error, later statements fail too
 	return s.Tx.Conn()
 }
 
 // Begin implements pgx.Tx.
-func (s *savepoint) Begin(ctx context.Context) (pgx.Tx, error) {
-	if err := s.ready(); err != nil {
+func (s *savepointTx) Begin(ctx context.Context) (pgx.Tx, error) {
+	if err := s.ensureSet(); err != nil {
 		return nil, err
 	}
 	return s.Tx.Begin(ctx)
 }
 
-// handlerTx is a transaction that its user cannot end.
+// handlerTx is a transaction that the handler cannot commit or roll back.
 type handlerTx struct{ pgx.Tx }
 
-var errNotYours = errors.New("postgres: a handler's transaction ends when the handler has returned")
+var errHandlerCannotEndTx = errors.New("postgres: a handler's transaction ends when the handler has returned")
 
-// Commit returns an error: the message is completed in the same transaction.
-func (handlerTx) Commit(context.Context) error { return errNotYours }
+// Commit returns an error, because the worker commits the handler's writes together with the message's completion.
+func (handlerTx) Commit(context.Context) error { return errHandlerCannotEndTx }
 
-// Rollback returns an error: the handler returns one instead.
-func (handlerTx) Rollback(context.Context) error { return errNotYours }
+// Rollback returns an error. To roll back, the handler returns an error itself.
+func (handlerTx) Rollback(context.Context) error { return errHandlerCannotEndTx }

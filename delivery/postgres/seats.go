@@ -13,42 +13,45 @@ import (
 )
 
 const (
-	// countTime is how long a count waits for one more connection. Meanwhile it has all that the pool could give.
-	countTime = time.Second
+	// countTimeout is how long countConnections waits for one more connection, while it holds all that it has got.
+	countTimeout = time.Second
 
 	// A count that finds too few connections is repeated, because the application may have been using the others.
-	// It blocks a small pool for countTime, so the pauses grow steeply.
-	firstCountPause  = time.Minute
-	countPauseFactor = 10
+	// Each count blocks a small pool for countTimeout, so the delays grow steeply.
+	firstRecountDelay  = time.Minute
+	recountDelayFactor = 10
 )
 
-// seats bound the transactions in which handlers run, so that they leave one connection of their pool free.
-// Handlers that had all of them, and read through the pool, would wait for each other until their Timeout.
+// handlerSlots is a semaphore for the transactions in which handlers run, sized so that they leave one connection of
+// their pool free. Handlers that held all connections, and read through the pool, would wait for each other until
+// their Timeout.
 //
-// Seats are added when a handler finds none free: the application may bound its pool after NewSQL, and
-// further Deliveries may start on it at any time.
-type seats struct {
-	free      chan struct{} // holds a value for each free seat
-	connected atomic.Int64  // seated transactions that have their connection
+// Slots are added when a handler finds none free, because the application may limit its pool after NewSQL, and
+// further Deliveries may start on the pool at any time.
+type handlerSlots struct {
+	free      chan struct{} // holds a value for each free slot
+	connected atomic.Int64  // transactions that have a slot and a connection
 
-	mayAdd chan struct{} // holds a value while seats may be added; its receiver owns the fields below
-	total  int
-	pause  time.Duration // after the next count that finds too few connections
+	mayAdd       chan struct{} // holds a value while slots may be added; its receiver owns the fields below
+	total        int           // slots, free or in use
+	recountDelay time.Duration // follows the next count that finds too few connections
 }
 
 var (
-	seatsOfPgx perpool.Map[pgxpool.Pool, seats]
-	seatsOfSQL perpool.Map[sql.DB, seats]
+	slotsByPgxPool perpool.Map[pgxpool.Pool, handlerSlots]
+	slotsBySQLPool perpool.Map[sql.DB, handlerSlots]
 )
 
-func newSeats() *seats {
-	s := &seats{free: make(chan struct{}, math.MaxInt32), mayAdd: make(chan struct{}, 1), pause: firstCountPause}
+func newHandlerSlots() *handlerSlots {
+	s := &handlerSlots{
+		free: make(chan struct{}, math.MaxInt32), mayAdd: make(chan struct{}, 1), recountDelay: firstRecountDelay,
+	}
 	s.mayAdd <- struct{}{}
 	return s
 }
 
-// take waits for a seat for a handler whose Delivery has so many workers.
-func (s *seats) take(ctx context.Context, pool perpool.Pool, workers int) error {
+// acquire waits for a slot. workers is the number of workers of the handler's Delivery.
+func (s *handlerSlots) acquire(ctx context.Context, pool perpool.Pool, workers int) error {
 	for {
 		select {
 		case <-s.free:
@@ -66,14 +69,15 @@ func (s *seats) take(ctx context.Context, pool perpool.Pool, workers int) error 
 	}
 }
 
-func (s *seats) leave() { s.free <- struct{}{} }
+func (s *handlerSlots) release() { s.free <- struct{}{} }
 
-// add adds up to n seats, as far as the pool has connections for them and one more.
-func (s *seats) add(ctx context.Context, pool perpool.Pool, n int) {
+// add adds up to n slots, as far as the pool has a connection for each slot and one more. Even the smallest pool gets
+// one slot. If the pool has too few connections for all n, add may run again only after s.recountDelay.
+func (s *handlerSlots) add(ctx context.Context, pool perpool.Pool, n int) {
 	wanted := s.total + n + 1
 	found := wanted
 	if db, ok := pool.(perpool.SQL); ok && db.HidesSize() {
-		found = s.count(ctx, db.DB, wanted)
+		found = s.countConnections(ctx, db.DB, wanted)
 	} else if size := pool.Size(); size > 0 {
 		found = min(size, wanted)
 	}
@@ -84,17 +88,17 @@ func (s *seats) add(ctx context.Context, pool perpool.Pool, n int) {
 		s.mayAdd <- struct{}{}
 		return
 	}
-	pause := s.pause
-	s.pause *= countPauseFactor
-	time.AfterFunc(pause, func() { s.mayAdd <- struct{}{} })
+	delay := s.recountDelay
+	s.recountDelay *= recountDelayFactor
+	time.AfterFunc(delay, func() { s.mayAdd <- struct{}{} })
 }
 
-// count takes connections until it and the running handlers have enough at once, or db gives no more. It returns
-// the most that they had.
-func (s *seats) count(ctx context.Context, db *sql.DB, enough int) (most int) {
+// countConnections takes connections from db until it and the running handlers together hold enough, or db gives no
+// more. It returns the most that they held at once, up to enough.
+func (s *handlerSlots) countConnections(ctx context.Context, db *sql.DB, enough int) (most int) {
 	for taken := 1; most < enough; taken++ {
-		limited, cancel := context.WithTimeout(ctx, countTime)
-		conn, err := db.Conn(limited)
+		connCtx, cancel := context.WithTimeout(ctx, countTimeout)
+		conn, err := db.Conn(connCtx)
 		cancel()
 		if err != nil {
 			break

@@ -35,11 +35,11 @@ func (c connBelow) Close() error {
 	return nil
 }
 
-// seatAll has n handlers of Deliveries with four workers take a seat and a connection. It returns how many could.
-func seatAll(t *testing.T, s *seats, db *sql.DB, n int) (seated int) {
+// startHandlers has n handlers of Deliveries with four workers take a slot and a connection. It returns how many could.
+func startHandlers(t *testing.T, s *handlerSlots, db *sql.DB, n int) (started int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	for ; seated < n && s.take(ctx, perpool.SQL{DB: db, MayBeStacked: true}, 4) == nil; seated++ {
+	for ; started < n && s.acquire(ctx, perpool.SQL{DB: db, MayBeStacked: true}, 4) == nil; started++ {
 		conn, err := db.Conn(ctx)
 		if err != nil {
 			t.Fatalf("a seat without a connection: %v", err)
@@ -47,7 +47,7 @@ func seatAll(t *testing.T, s *seats, db *sql.DB, n int) (seated int) {
 		t.Cleanup(func() { _ = conn.Close() })
 		s.connected.Add(1)
 	}
-	return seated
+	return started
 }
 
 func openBelow(t *testing.T, below poolBelow) *sql.DB {
@@ -70,8 +70,8 @@ func TestSeats(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				db := openBelow(t, make(poolBelow, c.below))
 				db.SetMaxOpenConns(c.bound)
-				if seated := seatAll(t, newSeats(), db, c.handlers); seated != c.want {
-					t.Errorf("%d handlers run, want %d", seated, c.want)
+				if started := startHandlers(t, newHandlerSlots(), db, c.handlers); started != c.want {
+					t.Errorf("%d handlers run, want %d", started, c.want)
 				}
 			})
 		})
@@ -82,17 +82,17 @@ func TestSeats(t *testing.T) {
 func TestSeatsAreCountedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		below := make(poolBelow, 5)
-		s, db := newSeats(), openBelow(t, below)
+		s, db := newHandlerSlots(), openBelow(t, below)
 		for range 3 {
 			below <- struct{}{}
 		}
-		first := seatAll(t, s, db, 4)
+		first := startHandlers(t, s, db, 4)
 		for range 3 {
 			<-below
 		}
-		early := seatAll(t, s, db, 3)
-		time.Sleep(firstCountPause)
-		if later := seatAll(t, s, db, 4); first != 1 || early != 0 || later != 3 {
+		early := startHandlers(t, s, db, 3)
+		time.Sleep(firstRecountDelay)
+		if later := startHandlers(t, s, db, 4); first != 1 || early != 0 || later != 3 {
 			t.Errorf("seated %d handlers, then %d, and %d after the pause; want 1, 0 and 3", first, early, later)
 		}
 	})
@@ -107,9 +107,9 @@ func TestUnboundedPoolIsNotCounted(t *testing.T) {
 		if err := db.PingContext(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s := newSeats()
+		s := newHandlerSlots()
 		for range 50 {
-			if err := s.take(t.Context(), perpool.SQL{DB: db, MayBeStacked: true}, 4); err != nil {
+			if err := s.acquire(t.Context(), perpool.SQL{DB: db, MayBeStacked: true}, 4); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	_ "modernc.org/sqlite" // the driver "sqlite", on which importers rely too
+	_ "modernc.org/sqlite" // registers the driver "sqlite", on which importers of this package rely too
 
 	"github.com/msgpath/msgpath/delivery/sqlite/nodriver"
 )
@@ -22,8 +22,8 @@ type database = nodriver.Database
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database { return &Database{nodriver.New(db)} }
 
-// Open opens an application's database file, which is created if it does not exist. Its connections
-// lose no commit, and their transactions queue for the write lock when they begin.
+// Open opens an application's database file, which is created if it does not exist. Commits on its connections
+// are durable, and transactions wait for the write lock when they begin.
 func Open(file string) (*sql.DB, error) {
 	path, err := filepath.Abs(file)
 	if err != nil {
@@ -42,13 +42,13 @@ func Open(file string) (*sql.DB, error) {
 
 // dataSource returns the URI of the file at an absolute path with slashes.
 func dataSource(path string) string {
-	// 8 MB of cache and 16 MB of log: new receipts change pages all over their table, which a larger
-	// log writes to the file less often. Without fullfsync, macOS leaves a commit in the drive's cache.
+	// The cache has 8 MB and the write-ahead log 16 MB. New receipts change pages all over their table, and a larger
+	// log writes those pages to the file less often. Without fullfsync, macOS leaves a commit in the drive's cache.
 	settings := url.Values{
 		"_txlock": {"immediate"}, "_busy_timeout": {"10000"}, "_journal_mode": {"WAL"}, "_synchronous": {"FULL"},
 		"_pragma": {"cache_size(-8192)", "wal_autocheckpoint(4096)", "fullfsync(1)"},
 	}
-	if !strings.HasPrefix(path, "/") { // a drive of Windows would be taken for a host
+	if !strings.HasPrefix(path, "/") { // a Windows drive letter would be taken for a host name
 		path = "/" + path
 	}
 	return (&url.URL{Scheme: "file", Path: path, RawQuery: settings.Encode()}).String()

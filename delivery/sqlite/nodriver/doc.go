@@ -8,8 +8,8 @@
 // # Limits
 //
 // Only modernc.org/sqlite lets this package refuse a commit. With another driver a handler must not
-// commit, and must return the error of a failed statement: SQLite may have rolled back, and would commit
-// each further statement by itself.
+// commit, and must return the error of a failed statement: SQLite may have rolled the transaction back, and would
+// then commit each further statement by itself.
 //
 // Packages node and archive/sqlite register modernc.org/sqlite too. To use them beside
 // github.com/glebarez/sqlite, copy msgpath's directory delivery/postgres/drivers/go-sqlite into your module

@@ -15,8 +15,8 @@ const (
 	queueSQL = `INSERT INTO delivery_queues (consumer, outgoing, since) VALUES (?, ?, ` + now + `)
 		ON CONFLICT DO UPDATE SET since = since RETURNING id, since`
 
-	// The first conditions are those of the indexes, which have all that is asked about messages that
-	// were never attempted. A first attempt that is at work is no retry.
+	// The first conditions of each subquery are those of a partial index. For messages that were never attempted, the
+	// indexes have all the columns that are needed. A first attempt that is still running does not count as a retry.
 	statusSQL = `SELECT id, consumer, outgoing, since, due + later, retries + retrying, dead,
 			ifnull(` + now + ` - (SELECT at FROM delivery_messages m WHERE m.id = oldest), 0)
 		FROM (SELECT *,
@@ -54,7 +54,7 @@ const (
 	replaySQL = `INSERT INTO delivery_work (id, queue, tenant, state, fence, attempts, available_at)
 		SELECT id, queue, tenant, 0, 0, 0, ` + now + ` FROM delivery_messages WHERE id IN (SELECT value FROM json_each(?))`
 
-	againSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
+	operatorEventSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
 		SELECT value, ` + now + `, 0, ?, ? FROM json_each(?)`
 
 	retrySQL = `UPDATE delivery_work SET state = 0, available_at = ` + now + `
@@ -62,32 +62,34 @@ const (
 
 	discardSQL = `DELETE FROM delivery_work WHERE queue = ? AND state = 3 AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 
-	// An adopted message has two receipts that are not reserved, and a note with an identity of 8 bytes.
-	countSQL = `SELECT count(*) FILTER (WHERE NOT reserved) - count(*) FILTER (WHERE length(identity) = 8),
+	// A message that a chosen key has adopted has two receipts that are not reserved. It also has a marker row (see
+	// adopt) with an identity of 8 bytes, which is subtracted so that the message counts once.
+	countCompletedSQL = `SELECT count(*) FILTER (WHERE NOT reserved) - count(*) FILTER (WHERE length(identity) = 8),
 		(SELECT count(*) FROM delivery_completed WHERE queue = ?1) FROM delivery_receipts r
 		WHERE queue = ?1 AND NOT EXISTS (SELECT 1 FROM delivery_work w WHERE w.id = r.id)`
 
-	removeSQL = `DELETE FROM delivery_work WHERE queue = ? AND id IN (SELECT value FROM json_each(?)) RETURNING id`
+	forceCompleteSQL = `DELETE FROM delivery_work WHERE queue = ? AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 
-	removedSQL = `INSERT INTO delivery_completed (queue, id, at) SELECT ?, value, ` + now + ` FROM json_each(?)`
+	recordCompletedIDsSQL = `INSERT INTO delivery_completed (queue, id, at) SELECT ?, value, ` + now + ` FROM json_each(?)`
 
 	missingSQL = `SELECT key FROM json_each(?2) WHERE NOT EXISTS (
 		SELECT 1 FROM delivery_receipts WHERE queue = ?1 AND identity = unhex(value))`
 
-	// Earlier releases note no time of completion, so it may have been just now.
-	dateSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE queue = ?1 AND id IN (
+	// dateCompletionsSQL gives the current time to completions that have none. Earlier releases record no time, so
+	// the completion may have been just now.
+	dateCompletionsSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE queue = ?1 AND id IN (
 		SELECT id FROM delivery_completed WHERE queue = ?1 AND at = 0 LIMIT ?2) RETURNING id`
 
-	oldSQL = `DELETE FROM delivery_completed WHERE queue = ?1 AND id IN (
+	takeOldCompletionsSQL = `DELETE FROM delivery_completed WHERE queue = ?1 AND id IN (
 		SELECT id FROM delivery_completed WHERE queue = ?1 AND at BETWEEN 1 AND ` + now + ` - ?3 ORDER BY at LIMIT ?2) RETURNING id`
 
 	purgeSQL = `DELETE FROM delivery_messages WHERE id IN (SELECT value FROM json_each(?))`
 
-	forgetSQL = `DELETE FROM delivery_history WHERE message IN (SELECT value FROM json_each(?))`
+	purgeHistorySQL = `DELETE FROM delivery_history WHERE message IN (SELECT value FROM json_each(?))`
 )
 
-// datedAtOnce bounds how long a purge keeps the write lock for the completions of earlier releases.
-const datedAtOnce = 5000
+// maxDatedPerPurge limits the rows that dateCompletionsSQL updates, and so how long Purge keeps the write lock for it.
+const maxDatedPerPurge = 5000
 
 // Queue implements delivery.Operator.
 func (d *Database) Queue(ctx context.Context, consumer string, outgoing bool) (delivery.Queue, error) {
@@ -109,7 +111,9 @@ func (d *Database) Status(ctx context.Context) ([]delivery.Status, error) {
 	var since, oldest int64
 	rows, err := d.db.QueryContext(ctx, statusSQL)
 	if err == nil {
-		err = scan(rows, []any{&s.ID, &s.Consumer, &s.Outgoing, &since, &s.Pending, &s.Retries, &s.Dead, &oldest}, func() {
+		err = scanRows(rows, []any{
+			&s.ID, &s.Consumer, &s.Outgoing, &since, &s.Pending, &s.Retries, &s.Dead, &oldest,
+		}, func() {
 			s.Since, s.Oldest = time.UnixMilli(since), time.Duration(oldest)*time.Millisecond
 			all = append(all, s)
 		})
@@ -122,7 +126,7 @@ func (d *Database) Status(ctx context.Context) ([]delivery.Status, error) {
 
 // Stuck implements delivery.Operator.
 func (d *Database) Stuck(ctx context.Context, queue int64, dead bool, after int64, limit int) ([]delivery.Stuck, error) {
-	tx, err := d.db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}) // messages and history as of one moment
+	tx, err := d.db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}) // read messages and history from one snapshot
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: stuck: %w", err)
 	}
@@ -132,7 +136,7 @@ func (d *Database) Stuck(ctx context.Context, queue int64, dead bool, after int6
 	var s delivery.Stuck
 	var tenant, identity, fingerprint, topic sql.RawBytes
 	var at int64
-	if err := d.each(ctx, tx, stuckSQL, []any{queue, dead, after, limit},
+	if err := d.queryRows(ctx, tx, stuckSQL, []any{queue, dead, after, limit},
 		[]any{&s.ID, &tenant, &identity, &fingerprint, &topic, &s.Data, &s.Attempts, &at}, func() {
 			s.Tenant, s.Topic = string(tenant), string(topic)
 			copy(s.Identity[:], identity)
@@ -150,11 +154,12 @@ func (d *Database) Stuck(ctx context.Context, queue int64, dead bool, after int6
 	}
 	var id int64
 	var e delivery.Event
-	if err := d.each(ctx, tx, historySQL, []any{jsonOf(ids)}, []any{&id, &at, &e.Attempt, &e.What, &e.Reason}, func() {
-		e.At = time.UnixMilli(at)
-		i, _ := slices.BinarySearch(ids, id)
-		all[i].History = append(all[i].History, e)
-	}); err != nil {
+	if err := d.queryRows(ctx, tx, historySQL, []any{jsonArray(ids)},
+		[]any{&id, &at, &e.Attempt, &e.What, &e.Reason}, func() {
+			e.At = time.UnixMilli(at)
+			i, _ := slices.BinarySearch(ids, id)
+			all[i].History = append(all[i].History, e)
+		}); err != nil {
 		return nil, fmt.Errorf("sqlite: stuck: history: %w", err)
 	}
 	return all, nil
@@ -166,51 +171,54 @@ type step struct {
 	args []any
 }
 
-// change runs the first step, which returns the ids of the messages that it concerns, and then the
-// others, whose last argument these ids are. It returns how many messages they are.
-func (d *Database) change(ctx context.Context, what string, first step, others ...step) (int, error) {
+// change runs the step first, which returns the ids of the affected messages. It then runs the others, each with
+// these ids as an additional last argument. It returns the number of ids.
+func (d *Database) change(ctx context.Context, operation string, first step, others ...step) (int, error) {
 	var ids []int64
 	err := d.transact(ctx, func(tx *sql.Tx) error {
 		var id int64
-		err := d.each(ctx, tx, first.sql, first.args, []any{&id}, func() { ids = append(ids, id) })
+		err := d.queryRows(ctx, tx, first.sql, first.args, []any{&id}, func() { ids = append(ids, id) })
 		for _, s := range others {
 			if err == nil && len(ids) > 0 {
-				_, err = d.exec(ctx, tx, s.sql, append(s.args, jsonOf(ids))...)
+				_, err = d.exec(ctx, tx, s.sql, append(s.args, jsonArray(ids))...)
 			}
 		}
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("sqlite: %s: %w", what, err)
+		return 0, fmt.Errorf("sqlite: %s: %w", operation, err)
 	}
 	return len(ids), nil
 }
 
 // Requeue implements delivery.Operator.
 func (d *Database) Requeue(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "requeue", step{requeueSQL, []any{queue, jsonOf(ids)}}, step{againSQL, []any{"requeued", reason}})
+	return d.change(ctx, "requeue", step{requeueSQL, []any{queue, jsonArray(ids)}},
+		step{operatorEventSQL, []any{"requeued", reason}})
 }
 
 // Replay implements delivery.Operator.
 func (d *Database) Replay(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "replay", step{uncompleteSQL, []any{queue, jsonOf(ids)}}, step{replaySQL, nil}, step{againSQL, []any{"replayed", reason}})
+	return d.change(ctx, "replay", step{uncompleteSQL, []any{queue, jsonArray(ids)}},
+		step{replaySQL, nil}, step{operatorEventSQL, []any{"replayed", reason}})
 }
 
-// Retry makes messages due that wait for their next attempt, and returns how many of ids did.
+// Retry makes messages that wait for their next attempt due at once, and returns how many of ids were waiting.
 func (d *Database) Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "retry", step{retrySQL, []any{queue, jsonOf(ids)}}, step{againSQL, []any{"retried", reason}})
+	return d.change(ctx, "retry", step{retrySQL, []any{queue, jsonArray(ids)}},
+		step{operatorEventSQL, []any{"retried", reason}})
 }
 
 // Discard completes dead messages without effect, and returns how many of ids were dead. Their receipts stay.
 func (d *Database) Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "discard", step{discardSQL, []any{queue, jsonOf(ids)}},
-		step{removedSQL, []any{queue}}, step{againSQL, []any{"discarded", reason}})
+	return d.change(ctx, "discard", step{discardSQL, []any{queue, jsonArray(ids)}},
+		step{recordCompletedIDsSQL, []any{queue}}, step{operatorEventSQL, []any{"discarded", reason}})
 }
 
 // Completed counts the completed messages of a queue, and those of them that still have their payload. It
 // reads all receipts of the queue.
 func (d *Database) Completed(ctx context.Context, queue int64) (all, kept int64, err error) {
-	if err := d.db.QueryRowContext(ctx, countSQL, queue).Scan(&all, &kept); err != nil {
+	if err := d.db.QueryRowContext(ctx, countCompletedSQL, queue).Scan(&all, &kept); err != nil {
 		return 0, 0, fmt.Errorf("sqlite: count completed: %w", err)
 	}
 	return all, kept, nil
@@ -218,15 +226,17 @@ func (d *Database) Completed(ctx context.Context, queue int64) (all, kept int64,
 
 // Complete implements delivery.Operator.
 func (d *Database) Complete(ctx context.Context, queue int64, ids []int64) (int, error) {
-	return d.change(ctx, "complete", step{removeSQL, []any{queue, jsonOf(ids)}}, step{removedSQL, []any{queue}})
+	return d.change(ctx, "complete", step{forceCompleteSQL, []any{queue, jsonArray(ids)}},
+		step{recordCompletedIDsSQL, []any{queue}})
 }
 
 // Purge implements delivery.Operator.
 func (d *Database) Purge(ctx context.Context, queue int64, age time.Duration, limit int) (int, error) {
-	if _, err := d.change(ctx, "purge", step{dateSQL, []any{queue, datedAtOnce}}); err != nil {
+	if _, err := d.change(ctx, "purge", step{dateCompletionsSQL, []any{queue, maxDatedPerPurge}}); err != nil {
 		return 0, err
 	}
-	return d.change(ctx, "purge", step{oldSQL, []any{queue, limit, milliseconds(age)}}, step{purgeSQL, nil}, step{forgetSQL, nil})
+	return d.change(ctx, "purge", step{takeOldCompletionsSQL, []any{queue, limit, milliseconds(age)}},
+		step{purgeSQL, nil}, step{purgeHistorySQL, nil})
 }
 
 // Missing implements delivery.Operator.
@@ -243,7 +253,7 @@ func (d *Database) Missing(ctx context.Context, queue int64, identities []delive
 	var i int
 	rows, err := d.db.QueryContext(ctx, missingSQL, queue, string(list))
 	if err == nil {
-		err = scan(rows, []any{&i}, func() { missing = append(missing, i) })
+		err = scanRows(rows, []any{&i}, func() { missing = append(missing, i) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: missing: %w", err)
