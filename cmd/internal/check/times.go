@@ -73,7 +73,8 @@ func (s *session) measureCPUTimes(ctx context.Context, trials []trial) (t timing
 	if !ok {
 		return t, err
 	}
-	s.log.logf("in %s, %s %v\n%s", timingErr.side.Name, fullName(timingErr.series.Run), timingErr.failure, timingErr.output)
+	s.log.logf("in %s, %s %v\n%s",
+		timingErr.side.Name, fullName(timingErr.series.Run), timingErr.failure, timingErr.output)
 	// Record a run for both sides. If only one had a run, the benchmark would seem to have vanished.
 	runOf := func(side *side) verdict.Record {
 		run := verdict.Run{Series: timingErr.series.Series, Number: 1, Format: string(format.GoTest)}
