@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// job is a message that is prepared, and has an effect to run in a transaction.
+// job is a claimed message whose preparer has returned an effect, which is the work that must run in a transaction.
 type job[Tx any] struct {
 	*Claimed      // a pointer into its batch, because jobs are copied often
 	effect        effect[Tx]
-	preparedByApp bool // the application's Preparer has run for the message, and would run again after a release
+	preparedByApp bool // the application's Preparer has run, and would have to run again if the job were released
 }
 
-// batchState is a worker's progress through a batch. It leaves out the messages whose preparer or handler is running.
-// It belongs to the worker, except between a call of whenSlow and its stop, when offload may use it.
+// batchState is a worker's progress through a batch. A message whose preparer or handler is running is in none of its
+// slices. Only the worker uses it, except from a call of whenSlow until its stop, when offload may use it instead.
 type batchState[Tx any] struct {
 	batch[Tx]
 	unstarted  []Claimed
 	ready      []job[Tx] // prepared, and waiting for a transaction
-	outcomes   []Outcome // not written yet
-	unbatched  bool      // each job has a transaction of its own
-	progressed bool      // an outcome for which isProgress holds has been written
+	outcomes   []Outcome // not yet written to the database
+	unbatched  bool      // a shared transaction has failed, so each job gets a transaction of its own
+	progressed bool      // an outcome other than a Release has been written
 }
 
 // releaseJobs adds outcomes that return jobs to the queue.
@@ -30,8 +30,8 @@ func (s *batchState[Tx]) releaseJobs(jobs []job[Tx]) {
 	}
 }
 
-// keepPreparedByApp returns the jobs with preparedByApp. It releases the others, which any worker can start
-// again at no cost.
+// keepPreparedByApp returns the jobs for which the application's Preparer has run. It releases the others, because
+// another worker can take those over without repeating any of the application's work.
 func (s *batchState[Tx]) keepPreparedByApp(jobs []job[Tx]) (kept []job[Tx]) {
 	for i, j := range jobs {
 		if j.preparedByApp {
@@ -51,26 +51,26 @@ func (s *batchState[Tx]) releaseUnstarted() {
 	s.unstarted = nil
 }
 
-// whenSlow calls slow in a goroutine if stop is not called within slowThreshold. If slow has been called, stop
-// closes the channel returned, and waits for slow.
-func whenSlow(slow func(returned <-chan struct{})) (stop func()) {
-	returned, ended := make(chan struct{}), make(chan struct{})
+// whenSlow watches a call that may be slow. The caller calls stop when that call returns. If that takes longer than
+// slowThreshold, whenSlow runs onSlow in a goroutine, and stop then closes callReturned and waits for onSlow.
+func whenSlow(onSlow func(callReturned <-chan struct{})) (stop func()) {
+	callReturned, onSlowDone := make(chan struct{}), make(chan struct{})
 	timer := time.AfterFunc(slowThreshold, func() {
-		defer close(ended)
-		slow(returned)
+		defer close(onSlowDone)
+		onSlow(callReturned)
 	})
 	return func() {
 		if !timer.Stop() {
-			close(returned)
-			<-ended
+			close(callReturned)
+			<-onSlowDone
 		}
 	}
 }
 
-// offload takes the other messages away from a worker that is in a slow call, so that the call does not delay them.
-// It writes their outcomes, and releases those that no Preparer has run for, so that any process can claim them. Jobs
-// with preparedByApp go to the first idle worker of this process, unless the slow call returns first.
-func (w *workers[Tx]) offload(s *batchState[Tx], returned <-chan struct{}) {
+// offload runs while a worker is in a slow call, and keeps that call from delaying the other messages in s. It writes
+// the outcomes that are known, and releases the messages for which no Preparer has run, so that any process can claim
+// them. The remaining jobs go to the first idle worker of this process, unless the slow call returns first.
+func (w *workers[Tx]) offload(s *batchState[Tx], callReturned <-chan struct{}) {
 	s.releaseUnstarted()
 	s.ready = s.keepPreparedByApp(s.ready)
 	if len(s.outcomes) > 0 {
@@ -88,11 +88,11 @@ func (w *workers[Tx]) offload(s *batchState[Tx], returned <-chan struct{}) {
 	select {
 	case w.handover <- batch[Tx]{token: s.token, jobs: s.ready, claimedAt: s.claimedAt, appTime: s.appTime}:
 		s.ready = nil
-	case <-returned:
+	case <-callReturned:
 	}
 }
 
-// splitByID returns the job with an id, if there is one, and the others.
+// splitByID separates the job whose message has the given id, if there is one, from the other jobs.
 func splitByID[Tx any](jobs []job[Tx], id int64) (found, others []job[Tx]) {
 	for _, j := range jobs {
 		if j.ID == id {

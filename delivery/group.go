@@ -9,7 +9,7 @@ import (
 const (
 	maxGroupSize = 1024 // messages in one transaction
 	minGroupSize = 16   // fewer waiting messages are not worth a second concurrent transaction
-	maxYields    = 500  // runtime.Gosched calls for which take waits for a full share
+	maxYields    = 500  // how often take may call runtime.Gosched while it waits for more messages
 )
 
 // group implements group commit for Accept: it holds the messages that wait for a transaction. The more messages
@@ -25,38 +25,38 @@ type group struct {
 }
 
 // join adds requests, and reports whether the caller must start another writer.
-func (g *group) join(requests []*acceptRequest) (start bool) {
+func (g *group) join(requests []*acceptRequest) (mustStartWriter bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, requests...)
-	start = len(g.waiting) > 0 && g.activeWriters == 0 ||
+	mustStartWriter = len(g.waiting) > 0 && g.activeWriters == 0 ||
 		len(g.waiting) >= minGroupSize && g.activeWriters < g.maxWriters
-	if start {
+	if mustStartWriter {
 		g.activeWriters++
 	}
-	return start
+	return mustStartWriter
 }
 
-// leave reports whether the calling writer is no longer needed, in which case it must exit.
-func (g *group) leave() (end bool) {
+// leave deregisters the calling writer if it is no longer needed, and reports whether it has done so.
+func (g *group) leave() (mustExit bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	end = len(g.waiting) == 0 || len(g.waiting) < minGroupSize && g.activeWriters > 1
-	if end {
+	mustExit = len(g.waiting) == 0 || len(g.waiting) < minGroupSize && g.activeWriters > 1
+	if mustExit {
 		g.activeWriters--
 	}
-	return end
+	return mustExit
 }
 
-// take returns a transaction's share of the waiting messages. It first yields to callers that are about to join.
-// A caller often sends its next message as soon as the last one is accepted, so take waits until the share
-// is as large as it was in the last transaction, for some 40 µs at most.
+// take removes and returns the waiting messages for one transaction. It first yields the processor for as long as more
+// messages keep arriving. A caller of Accept often sends its next message as soon as the last one is stored, so take
+// also waits, for about 40 µs at most, until there are as many messages as the last transaction's share.
 func (g *group) take() []*acceptRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	joined, yields := 0, 0
-	for joined < min(len(g.waiting), maxGroupSize) || len(g.waiting) < g.share() && yields < maxYields {
-		joined = len(g.waiting)
+	waitingBefore, yields := 0, 0
+	for waitingBefore < min(len(g.waiting), maxGroupSize) || len(g.waiting) < g.share() && yields < maxYields {
+		waitingBefore = len(g.waiting)
 		g.mu.Unlock()
 		runtime.Gosched()
 		g.mu.Lock()
@@ -70,7 +70,7 @@ func (g *group) take() []*acceptRequest {
 	return taken
 }
 
-// share returns how many messages a transaction takes: lastTotal, divided among the active writers.
+// share returns how many messages one transaction may take: lastTotal, divided among the active writers.
 func (g *group) share() int { return (g.lastTotal + g.activeWriters - 1) / g.activeWriters }
 
 // finish notes the end of a transaction that took n messages.
@@ -80,7 +80,7 @@ func (g *group) finish(n int) {
 	g.taken -= n
 }
 
-// drop takes a out of the group, unless a transaction has it already.
+// drop removes the request a from the waiting messages. It does nothing if a transaction has already taken a.
 func (g *group) drop(a *acceptRequest) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,21 +13,24 @@ type repeatCause struct {
 	warning lifecycle.Warning
 }
 
-// repeatCauses limit their log lines separately, so that a frequent cause does not hide a rare one.
+// repeatCauses has one repeatCause for each cause. Each has its own rate limit for warnings, so that a frequent cause
+// does not hide a rare one.
 type repeatCauses struct {
-	fullPool, conflict, batch, unwritten repeatCause
+	fullPool, txConflict, sharedTxFailed, released repeatCause
 }
 
 func newRepeatCauses() *repeatCauses {
 	return &repeatCauses{
-		fullPool:  repeatCause{text: "the pool is full: read through the handler's transaction, or enlarge the pool"},
-		conflict:  repeatCause{text: "a deadlock or a serialization failure"},
-		batch:     repeatCause{text: "a shared transaction has failed"},
-		unwritten: repeatCause{text: "a prepared message has gone back to the queue"},
+		fullPool: repeatCause{
+			text: "the pool is full: read through the handler's transaction, or enlarge the pool",
+		},
+		txConflict:     repeatCause{text: "a deadlock or a serialization failure"},
+		sharedTxFailed: repeatCause{text: "a shared transaction has failed"},
+		released:       repeatCause{text: "a prepared message has gone back to the queue"},
 	}
 }
 
-// noteRepeats counts and logs that n calls of the application will be repeated because of err.
+// noteRepeats counts and logs that n calls of handlers or preparers will be repeated. It logs id and err too.
 func (w *workers[Tx]) noteRepeats(n int, cause *repeatCause, id int64, err error) {
 	if n <= 0 {
 		return

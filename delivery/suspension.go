@@ -8,15 +8,17 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// probeInterval is the time between the claims of a suspended outbox. These probes keep its status and its warning
-// current, and find the messages that a wrapper of the node's Publisher sends elsewhere.
+// probeInterval is the time between two probes, which are the only claims that a suspended outbox makes. They keep its
+// status and its warning up to date. Also, an application may wrap the node's Publisher to send some topics elsewhere,
+// and the probes find the messages of those topics.
 const probeInterval = 10 * time.Second
 
-// A suspension keeps an outbox from claiming, except for probes, while its node has no peers. Claims would only
-// rewrite the backlog, and keep it from other senders on the same database.
+// A suspension keeps an outbox from claiming messages, except for probes, while its node has no peers. A claim would
+// only lease and release the waiting messages. That costs writes, and hides the messages from other processes that
+// publish from the same database.
 //
-// Only a [lifecycle.Outage] starts a suspension, because any other error may concern one message or topic alone. A
-// backoff for each message is no substitute: it would outlast the outage, and a restart too.
+// Only a [lifecycle.Outage] starts a suspension, because any other error may concern just one message or topic. A
+// backoff for each message would not do instead: it would still delay the message after the outage or a restart.
 type suspension struct {
 	mu            sync.Mutex
 	lastPublished time.Time         // when the Publisher last succeeded
@@ -25,9 +27,9 @@ type suspension struct {
 	nextProbe     time.Time
 }
 
-// notePublishResult starts or ends the suspension according to err, the result of a Publisher. persists says that
+// notePublishResult starts or ends the suspension according to err, the result of a Publisher. isPersistent says that
 // publishing on the topic has failed for longer than it takes to connect.
-func (s *suspension) notePublishResult(err error, persists bool) {
+func (s *suspension) notePublishResult(err error, isPersistent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -41,14 +43,16 @@ func (s *suspension) notePublishResult(err error, persists bool) {
 		return
 	}
 	s.lastPostponed = now
-	// While a wrapper still publishes some topic, that topic needs all workers.
-	if s.outage == nil && persists && now.Sub(s.lastPublished) > lossTimeout {
+	// Do not suspend while some messages are still published, as by a wrapper that sends their topic elsewhere. That
+	// topic needs all workers.
+	if s.outage == nil && isPersistent && now.Sub(s.lastPublished) > lossTimeout {
 		s.outage = outage
 		s.nextProbe = now.Add(probeInterval)
 	}
 }
 
-// nextPoll tells the idle worker whether to claim now, and how long to pause if it gets no message.
+// nextPoll tells the worker that polls whether to claim now, and how long to pause if it gets no message. poll is
+// Options.Poll.
 func (s *suspension) nextPoll(poll time.Duration) (shouldClaim bool, pause time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,10 +73,10 @@ func (s *suspension) nextPoll(poll time.Duration) (shouldClaim bool, pause time.
 	return true, poll
 }
 
-// withoutDelay removes the delay from err if err is the node's postponement for an Outage and the outbox is suspended.
-// The probes already pace the retries. A delay would hide the message from a sender that has peers, and for ever if
-// that sender's polls fall in step with the probes. If a wrapper of the Publisher has called Dead or Later itself,
-// err is returned unchanged.
+// withoutDelay turns the node's Later(delay, outage) into a postponement with no delay, if the outbox is suspended.
+// probeInterval already spaces the retries. A delay would hide the message from another process that has peers, and
+// would do so for ever if that process always polled just after a probe. Any other err is returned unchanged, including
+// one on which a wrapper of the Publisher has called Dead or Later itself.
 func (s *suspension) withoutDelay(err error) error {
 	outcomeErr, ok := errors.AsType[*outcomeError](err)
 	if !ok || !s.active() {

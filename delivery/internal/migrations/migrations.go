@@ -24,17 +24,17 @@ func Later(version, latest int64) error {
 // None is the version of a database without VersionTable.
 const None int64 = -1
 
-// SQL returns the statements of all migrations in files, after which goose finds nothing to do. columns are
-// the column definitions of VersionTable in the database's dialect.
+// SQL returns the statements of all migrations in files. They also create and fill VersionTable, so that goose sees
+// the migrations as applied. columns are the column definitions of VersionTable in the database's dialect.
 func SQL(files fs.FS, columns string) string {
 	text, _ := Between(files, columns, None, Latest(files)) // fails only for a version above the latest, and None is not
 	return text
 }
 
-// Latest returns the version after all migrations in files.
-func Latest(files fs.FS) int64 { return int64(len(list(files))) }
+// Latest returns the schema version that a database has once all migrations in files are applied.
+func Latest(files fs.FS) int64 { return int64(len(fileNames(files))) }
 
-func list(files fs.FS) []string {
+func fileNames(files fs.FS) []string {
 	names, _ := fs.Glob(files, "migrations/*.sql") // fails only for a malformed pattern
 	return names
 }
@@ -50,7 +50,7 @@ func Between(files fs.FS, columns string, version, target int64) (string, error)
 		fmt.Fprintf(&text, "CREATE TABLE %s (\n%s\n);\n", VersionTable, columns)
 		recordApplied(0)
 	}
-	names := list(files)
+	names := fileNames(files)
 	if latest := int64(len(names)); version > latest {
 		return "", Later(version, latest)
 	}
