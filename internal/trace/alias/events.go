@@ -11,30 +11,30 @@ import (
 
 // An event is a report of package fence, whose function report describes the format.
 type event struct {
-	kind     eventKind
-	loan     evidence.Loan
-	ending   evidence.Ending // "" while the loan lasts
-	copy     int             // number of the removed copy, or 0
-	isInput  bool            // a test has passed the bytes to the code
-	isReturn bool            // the use is no access, but a return of the bytes
+	kind       eventKind
+	loan       evidence.Loan
+	ending     evidence.Ending // "" while the loan lasts
+	copyNumber int             // number of the removed copy, or 0
+	isInput    bool            // a test has passed the bytes to the code under test
+	isReturn   bool            // the use is a return of the bytes, not an access
 
-	made, ended, used stack
+	made, ended, used stack // where the loan was made, ended and was used
 }
 
 type eventKind string
 
-// Package fence documents the kinds of events.
+// fence/report_linux.go documents the kinds of events.
 const (
-	started   eventKind = "started"
-	full      eventKind = "full"
-	reached   eventKind = "reached"
-	lent      eventKind = "lent"
-	part      eventKind = "part"
-	contained eventKind = "contained"
-	elsewhere eventKind = "elsewhere"
-	outlived  eventKind = "outlived"
-	modified  eventKind = "modified"
-	invalid   eventKind = "invalid"
+	eventStarted   eventKind = "started"
+	eventFull      eventKind = "full"
+	eventReached   eventKind = "reached"
+	eventLent      eventKind = "lent"
+	eventPart      eventKind = "part"
+	eventContained eventKind = "contained"
+	eventElsewhere eventKind = "elsewhere"
+	eventOutlived  eventKind = "outlived"
+	eventModified  eventKind = "modified"
+	eventInvalid   eventKind = "invalid"
 )
 
 // A stack begins with the innermost call.
@@ -45,8 +45,8 @@ type frame struct {
 	line           int
 }
 
-// parseEvents returns the distinct events, in an order that does not depend on scheduling. It skips
-// a line that a kill has cut short.
+// parseEvents returns the distinct events in text, in an order that does not depend on scheduling. It skips
+// a line that was cut short because the process was killed.
 func parseEvents(text string) (events []event) {
 	for _, line := range slices.Compact(slices.Sorted(strings.Lines(text))) {
 		line, isWhole := strings.CutSuffix(line, "\n")
@@ -54,17 +54,17 @@ func parseEvents(text string) (events []event) {
 		if !isWhole || len(f) != 9 {
 			continue
 		}
-		number, _ := strconv.Atoi(f[3]) // 0 is no copy
+		number, _ := strconv.Atoi(f[3]) // on an error, 0 stands for no copy
 		events = append(events, event{
-			kind:     eventKind(f[0]),
-			loan:     evidence.Loan(f[1]),
-			ending:   evidence.Ending(f[2]),
-			copy:     number,
-			isInput:  f[4] == "true",
-			isReturn: f[5] == "true",
-			made:     parseStack(f[6]),
-			ended:    parseStack(f[7]),
-			used:     parseStack(f[8]),
+			kind:       eventKind(f[0]),
+			loan:       evidence.Loan(f[1]),
+			ending:     evidence.Ending(f[2]),
+			copyNumber: number,
+			isInput:    f[4] == "true",
+			isReturn:   f[5] == "true",
+			made:       parseStack(f[6]),
+			ended:      parseStack(f[7]),
+			used:       parseStack(f[8]),
 		})
 	}
 	return events
@@ -73,7 +73,7 @@ func parseEvents(text string) (events []event) {
 func parseStack(text string) (s stack) {
 	for f := range slices.Chunk(strings.Split(text, "\x00"), 3) {
 		if len(f) == 3 {
-			line, _ := strconv.Atoi(f[2]) // 0 is no line
+			line, _ := strconv.Atoi(f[2]) // on an error, 0 stands for no line
 			s = append(s, frame{f[0], f[1], line})
 		}
 	}

@@ -8,8 +8,8 @@ import (
 // maxImporters bounds the cost of a change to a package that a whole module uses.
 const maxImporters = 3
 
-// examineImporters runs the tests of unchanged packages that import a changed one, as long as that
-// one's own tests leave a gap. Many projects keep their tests in a package of their own.
+// examineImporters runs the tests of unchanged packages that import one of the undertestedPackages, until there is
+// no such importer or maxImporters have run. Many projects keep their tests in a package of their own.
 func (x *Examination) examineImporters(ctx context.Context) error {
 	var tried []string
 	for len(tried) < maxImporters {
@@ -25,10 +25,10 @@ func (x *Examination) examineImporters(ctx context.Context) error {
 	return nil
 }
 
-// nextImporter returns an importer that may close a gap, or "".
+// nextImporter returns an unchanged importer of one of the undertestedPackages that is not in tried, or "".
 func (x *Examination) nextImporter(tried []string) string {
-	for _, gap := range x.gaps() {
-		for _, p := range x.change.Head.Importers(gap) {
+	for _, undertested := range x.packages() {
+		for _, p := range x.change.Head.Importers(undertested) {
 			if x.change.Package(p.ImportPath) == nil && !slices.Contains(tried, p.ImportPath) {
 				return p.ImportPath
 			}
@@ -37,16 +37,16 @@ func (x *Examination) nextImporter(tried []string) string {
 	return ""
 }
 
-// gaps returns the packages with a removed copy whose bytes no test has used, and then those that have
-// changed functions and no tests.
-func (x *Examination) gaps() (gaps []string) {
+// undertestedPackages returns the packages with a removed copy whose bytes no test has used, and then the packages
+// that have changed functions and no tests.
+func (x *Examination) packages() (gaps []string) {
 	for _, c := range x.copies {
 		if c.isLocated() && !c.isUsed && !c.breaksBuild {
 			gaps = append(gaps, c.Function.Package.ImportPath)
 		}
 	}
-	for _, f := range x.functions {
-		if pkg := f.Package.ImportPath; slices.Contains(x.untested, pkg) && !slices.Contains(gaps, pkg) {
+	for _, f := range x.changedFunctions {
+		if pkg := f.Package.ImportPath; slices.Contains(x.untestedPackages, pkg) && !slices.Contains(gaps, pkg) {
 			gaps = append(gaps, pkg)
 		}
 	}

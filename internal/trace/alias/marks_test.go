@@ -95,7 +95,7 @@ func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, f := range calls.Among(x.functions) {
+		for _, f := range calls.Among(x.changedFunctions) {
 			names = append(names, f.Name)
 		}
 		return names

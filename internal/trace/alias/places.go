@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// sources are the files that a test binary has of the main module or the workspace.
+// sources are the user's own files in a test binary: those of the main module, the workspace and changed packages.
 type sources struct {
 	root  string              // files below it are named relative to it
 	files map[string]*ownFile // by absolute name
@@ -34,12 +34,12 @@ func (s sources) textOf(f frame) string {
 	return ""
 }
 
-// placeOf returns the innermost own line of a stack. In the goroutine of a library, it returns the
-// innermost line outside of the runtime.
+// placeOf returns the innermost line of a stack that is in the user's own files. If there is none, as in the
+// goroutine of a library, it returns the innermost line outside of the runtime.
 func (s sources) placeOf(all stack) verdict.CodeLine {
 	if own := s.ownFrames(all); len(own) > 0 {
 		f := own[0]
-		name := nameOf(f.file, s.files[f.file].pkg, s.root)
+		name := displayName(f.file, s.files[f.file].pkg, s.root)
 		return verdict.CodeLine{At: fmt.Sprint(name, ":", f.line), Function: functionName(f), Text: s.textOf(f)}
 	}
 	for _, f := range all {
@@ -51,8 +51,9 @@ func (s sources) placeOf(all stack) verdict.CodeLine {
 	return verdict.CodeLine{}
 }
 
-// nameOf names a file of a package relative to root, or else by its import path.
-func nameOf(file, pkg, root string) string {
+// displayName returns the path of file relative to root. For a file outside of root, it returns the import path pkg
+// with the file's base name.
+func displayName(file, pkg, root string) string {
 	if name, isInside := gotree.Relative(root, file); isInside {
 		return filepath.ToSlash(name)
 	}
@@ -64,8 +65,8 @@ var (
 	majorVersion      = regexp.MustCompile(`(?:/|%2e)v\d+((?:_test)?\.[^/]*)$`) // the linker escapes the dot of yaml.v3
 )
 
-// functionName returns a name such as relay.(*Topic).validate. A function literal has that of the
-// function around it, because its number changes with unrelated edits.
+// functionName returns a name such as relay.(*Topic).validate. A function literal gets the name of the
+// function around it, because the literal's number changes with unrelated edits.
 func functionName(f frame) string {
 	name := instanceOrLiteral.ReplaceAllString(f.function, "")
 	return path.Base(majorVersion.ReplaceAllString(name, "$1"))

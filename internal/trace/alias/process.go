@@ -16,32 +16,32 @@ import (
 
 // A job is some tests, or some benchmarks, to run under the check.
 type job struct {
-	names           []string
-	isBenchmarks    bool
-	sparesUnchanged bool     // the arguments of unchanged methods are not lent
-	env             []string // further variables
+	names               []string
+	isBenchmarks        bool
+	skipsUnchangedLoans bool     // the arguments of unchanged methods are not lent
+	env                 []string // additional environment variables
 }
 
-// A process is what one start of a test binary did.
+// A process is the result of starting a test binary once.
 type process struct {
 	job
-	cases   []gotree.Case // in the order of their start
-	latest  gotree.Case   // see [gotree.Result.Latest]
-	reports string        // of package fence
-	took    time.Duration
+	cases      []gotree.Case // in the order of their start
+	latestCase gotree.Case   // see [gotree.Result.Latest]
+	reports    string        // the lines that package fence has written
+	took       time.Duration
 
 	timedOut bool
-	crash    string // its first lines, if the process ended early for another reason
+	crash    string // the first lines of the crash, if the process ended early without timing out
 
-	isFull bool          // the room for loans ran out
-	atFull []gotree.Case // the cases as they stood then
+	isFull      bool          // the room for loans ran out
+	casesAtFull []gotree.Case // the cases as they stood then
 }
 
 // fullMark is what package fence prints when the room for loans runs out.
 const fullMark = "\x16msgpath: no room for further loans\n"
 
-// start runs one process of the binary, and waits for it.
-func (b *build) start(ctx context.Context, j job, limit time.Duration) (process, error) {
+// runProcess runs j in one process of the binary, and waits for it.
+func (b *build) runProcess(ctx context.Context, j job, limit time.Duration) (process, error) {
 	reports := b.File + ".reports"
 	if err := os.WriteFile(reports, nil, 0o600); err != nil {
 		return process{}, err
@@ -55,16 +55,17 @@ func (b *build) start(ctx context.Context, j job, limit time.Duration) (process,
 	if b.marks != nil {
 		r.Env = append(r.Env, b.marks.Variable())
 	}
-	if j.sparesUnchanged {
+	if j.skipsUnchangedLoans {
 		r.Env = append(r.Env, "MSGPATH_FENCE_SPARE=1")
 	}
-	switch others := anyOf(lists.Except(b.tests, j.names)); {
+	switch others := patternFor(lists.Except(b.tests, j.names)); {
 	case j.isBenchmarks && len(j.names) > 0:
 		r.Benchtime, r.Benchmarks = "10x", j.names
-	case len(others) < len(anyOf(j.names)): // closer to go test, because some tests run only if -run names them
+	case len(others) < len(patternFor(j.names)):
+		// -run=. with -skip is closer to a plain go test, because some tests run only if -run names them.
 		r.Tests, r.Skip = ".", others
 	default:
-		r.Tests = anyOf(j.names)
+		r.Tests = patternFor(j.names)
 	}
 	began := time.Now()
 	result, err := b.Run(ctx, r)
@@ -76,10 +77,11 @@ func (b *build) start(ctx context.Context, j job, limit time.Duration) (process,
 		return process{}, err
 	}
 
-	p := process{job: j, cases: result.Cases, latest: result.Latest, took: time.Since(began)}
-	p.reports = string(text[:bytes.LastIndexByte(text, '\n')+1]) // a kill may have cut the last line short
-	p.atFull, p.isFull = result.CasesAt(fullMark)
-	p.isFull = p.isFull || strings.Contains(p.reports, "\n"+string(full)+"\t") // a full table of stacks prints no mark
+	p := process{job: j, cases: result.Cases, latestCase: result.Latest, took: time.Since(began)}
+	p.reports = string(text[:bytes.LastIndexByte(text, '\n')+1]) // a killed process may have left half a line
+	p.casesAtFull, p.isFull = result.CasesAt(fullMark)
+	// When its table of call stacks is full, package fence reports eventFull but does not print fullMark.
+	p.isFull = p.isFull || strings.Contains(p.reports, "\n"+string(eventFull)+"\t")
 	switch {
 	case result.Finished:
 	case result.TimedOut:
@@ -91,28 +93,29 @@ func (b *build) start(ctx context.Context, j job, limit time.Duration) (process,
 	return p, nil
 }
 
-// anyOf returns the pattern of go test for some functions. Their names need no quoting.
-func anyOf(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }
+// patternFor returns a pattern of go test that matches the named functions. Their names need no quoting.
+func patternFor(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }
 
 var crashStart = regexp.MustCompile(`(?m)(panic|fatal error): |^SIG[A-Z]+: `)
 
-// crashIn returns the first lines of the crash with which some output ends. If the process has merely
-// exited, it returns the last lines and its state.
+// crashIn returns the first lines of the crash with which output ends. If the process has merely
+// exited, it returns the last lines of output and state, such as "exit status 1".
 func crashIn(output, state string) string {
-	const shown = 16 // enough for the frame that made a test panic
+	const maxLines = 16 // enough for the frame that made a test panic
 	lines := strings.Split(strings.TrimSpace(output), "\n")
-	first := max(0, len(lines)-shown)
-	ending := state
+	first := max(0, len(lines)-maxLines)
+	suffix := state
 	for i, line := range lines {
-		if crashStart.MatchString(line) && !strings.HasPrefix(line, "\t") && !strings.HasPrefix(line, " ") { // not nested, or logged
-			first, ending = i, ""
+		// An indented line is a nested panic or a test's log.
+		if crashStart.MatchString(line) && !strings.HasPrefix(line, "\t") && !strings.HasPrefix(line, " ") {
+			first, suffix = i, ""
 		}
 	}
 	var text strings.Builder
-	for _, line := range lines[first:min(len(lines), first+shown)] {
+	for _, line := range lines[first:min(len(lines), first+maxLines)] {
 		fmt.Fprintf(&text, "%.200s\n", line)
 	}
-	return strings.TrimSpace(text.String() + ending)
+	return strings.TrimSpace(text.String() + suffix)
 }
 
 // running returns the cases that were running when the process ended.
@@ -127,26 +130,27 @@ func namesWith(cases []gotree.Case, statuses ...gotree.Status) (names []string) 
 	return names
 }
 
-// culprit returns the case that is taken for the cause of a crash, or "".
+// culprit returns the case that is assumed to have caused the process's crash, or "".
 func (p process) culprit() string {
 	running := p.running()
 	switch {
 	case p.crash == "":
 		return ""
-	case p.latest.Status == gotree.Failed: // a test that panics is reported as failed first
-		return p.latest.Name
+	case p.latestCase.Status == gotree.Failed: // a test that panics is reported as failed first
+		return p.latestCase.Name
 	case len(running) > 0:
 		return running[len(running)-1]
 	}
 	return ""
 }
 
-// again returns the job that repeats what the process has run.
-func (p process) again() job {
+// repeatJob returns the job that repeats what the process has run, without the cases that were skipped after the
+// room for loans had run out.
+func (p process) repeatJob() job {
 	j := p.job
 	j.names = namesWith(p.cases, gotree.Running, gotree.Passed, gotree.Failed, gotree.Skipped, gotree.Paused)
-	if len(p.atFull) > 0 {
-		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped), namesWith(p.atFull, gotree.Running, gotree.Skipped))
+	if len(p.casesAtFull) > 0 {
+		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped), namesWith(p.casesAtFull, gotree.Running, gotree.Skipped))
 		j.names = lists.Except(j.names, crowdedOut)
 	}
 	return j

@@ -52,7 +52,7 @@ func parseScript(text string) *script {
 
 func (s *script) start(_ context.Context, j job, limit time.Duration) (process, error) {
 	text := strings.Join(j.names, " ")
-	if j.sparesUnchanged {
+	if j.skipsUnchangedLoans {
 		text += " spared"
 	}
 	s.started = append(s.started, text)
@@ -67,8 +67,8 @@ func (s *script) start(_ context.Context, j job, limit time.Duration) (process, 
 		if p.took > limit {
 			p.took, p.timedOut, status = limit, true, gotree.Running
 		}
-		p.latest = gotree.Case{Name: name, Status: status}
-		p.cases[len(p.cases)-1] = p.latest
+		p.latestCase = gotree.Case{Name: name, Status: status}
+		p.cases[len(p.cases)-1] = p.latestCase
 		if p.timedOut || p.crash != "" {
 			break
 		}
@@ -84,7 +84,7 @@ func (s *script) play(p *process, name string, room *int) gotree.Status {
 		var places int
 		if _, err := fmt.Sscanf(trait, "room=%d", &places); err == nil {
 			if *room -= places; *room < 0 {
-				p.isFull, p.atFull = true, slices.Clone(p.cases)
+				p.isFull, p.casesAtFull = true, slices.Clone(p.cases)
 			}
 		}
 		needed, needs := strings.CutPrefix(trait, "needs=")
@@ -99,7 +99,7 @@ func (s *script) play(p *process, name string, room *int) gotree.Status {
 		case trait == "exits":
 			p.crash = "exit status 1"
 			return gotree.Running
-		case trait == "panics" || trait == "capacity" && !p.sparesUnchanged || trait == "flaky" && isFirstTime:
+		case trait == "panics" || trait == "capacity" && !p.skipsUnchangedLoans || trait == "flaky" && isFirstTime:
 			p.crash = "panic: " + name
 			return gotree.Failed
 		}
@@ -173,10 +173,10 @@ func TestSchedule(t *testing.T) {
 
 			var log strings.Builder
 			x := &Examination{Options: Options{Logf: func(format string, args ...any) { fmt.Fprintf(&log, format, args...) }}}
-			if err := x.count("p", s.result()); err != nil {
+			if err := x.countRun("p", s.result()); err != nil {
 				t.Fatal(err)
 			}
-			x.sumUp(nil)
+			x.finishLimitations(nil)
 			got := diff.WithAliasing(diff.Result{}, verdict.Record{}, verdict.Record{Aliasing: &x.after}).Aliasing
 			if want := "ran " + tt.ran + " of 1 package; "; !strings.HasPrefix(got, want) {
 				t.Errorf("line: %s\nwant %s", got, want)
@@ -194,7 +194,7 @@ func TestSchedule(t *testing.T) {
 func scriptedScheduler(binary *script) *scheduler {
 	return &scheduler{
 		suite:            binary.suite,
-		start:            binary.start,
+		runProcess:       binary.start,
 		testLimit:        10 * time.Minute,
 		benchmarkLimit:   2 * time.Minute,
 		lendsToUnchanged: true,

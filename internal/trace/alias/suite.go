@@ -10,14 +10,17 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
-// A suite is the names of what a test binary can run. They come from its source, because -test.list would
+// A suite lists the cases that a test binary can run. The names come from its source, because -test.list would
 // run TestMain once more.
 type suite struct {
-	tests      []string // with the fuzz tests, and the examples that have an output
-	benchmarks []string // that the user has selected
+	tests      []string // including the fuzz tests, and the examples that have an output
+	benchmarks []string // only those that the user has selected
 
-	edited, naming []string // see [change.Change.TestsOfChange]
-	hung           []string // benchmarks that reached the time limit when they were measured
+	// edited are the new or edited functions of the test files, and naming are the others that mention a changed
+	// function or an edited helper. See [change.Change.TestsOfChange].
+	edited, naming []string
+
+	hung []string // benchmarks that reached the time limit when they were measured
 }
 
 // addCases adds the cases of a test file. The package and its external tests may use one name, which counts once.
@@ -27,19 +30,19 @@ func (s *suite) addCases(file *edit.File, selected gotree.Pattern) {
 		switch {
 		case !ok:
 		case isTestFunction(f, "Test") || isTestFunction(f, "Fuzz"):
-			s.tests = withName(s.tests, f.Name.Name)
+			s.tests = appendUnique(s.tests, f.Name.Name)
 		case isTestFunction(f, "Benchmark") && selected.Enters(f.Name.Name):
-			s.benchmarks = withName(s.benchmarks, f.Name.Name)
+			s.benchmarks = appendUnique(s.benchmarks, f.Name.Name)
 		}
 	}
 	for _, example := range doc.Examples(file.Syntax) {
 		if example.Output != "" || example.EmptyOutput {
-			s.tests = withName(s.tests, "Example"+example.Name)
+			s.tests = appendUnique(s.tests, "Example"+example.Name)
 		}
 	}
 }
 
-// isTestFunction reports whether go test takes a function for a Test, a Fuzz or a Benchmark.
+// isTestFunction reports whether go test treats f as a function of the kind prefix: Test, Fuzz or Benchmark.
 func isTestFunction(f *ast.FuncDecl, prefix string) bool {
 	if f.Recv != nil || f.Body == nil || f.Type.Params.NumFields() != 1 || !gotree.HasTestPrefix(f.Name.Name, prefix) {
 		return false
@@ -47,7 +50,7 @@ func isTestFunction(f *ast.FuncDecl, prefix string) bool {
 	return f.Name.Name != "TestMain"
 }
 
-// jobsWithout returns jobs for the cases that another suite lacks.
+// jobsWithout returns jobs for the cases of s that other lacks.
 func (s suite) jobsWithout(other suite) (jobs []job) {
 	if tests := lists.Except(s.tests, other.tests); len(tests) > 0 {
 		jobs = append(jobs, job{names: tests})
@@ -58,8 +61,8 @@ func (s suite) jobsWithout(other suite) (jobs []job) {
 	return jobs
 }
 
-// withName adds a name unless the list has it.
-func withName(names []string, name string) []string {
+// appendUnique appends name unless names already has it.
+func appendUnique(names []string, name string) []string {
 	if slices.Contains(names, name) {
 		return names
 	}

@@ -12,9 +12,9 @@ import (
 // A use is an access to invalid bytes, or a return of them.
 type use struct {
 	verdict.AliasUse
-	copy     *removedCopy // whose bytes they are, or nil
-	isReturn bool
-	isByTest bool // a test has reused the input of the removed copy
+	copy             *removedCopy // the removed copy whose bytes are used, or nil
+	isReturn         bool
+	isReleasedByTest bool // a test has reused the input of the removed copy
 
 	isInChange bool // a changed function is on one of its stacks
 }
@@ -22,14 +22,14 @@ type use struct {
 // usesOf returns the uses of a run that concern the module's code.
 func (x *Examination) usesOf(b *build, r run) (uses []use) {
 	for _, e := range r.events {
-		if e.kind != invalid || b.isReleasedByTest(e) && x.copyOf(e) == nil {
+		if e.kind != eventInvalid || b.isReleasedByTest(e) && x.copyOf(e) == nil {
 			continue
 		}
 		frames := b.ownFrames(slices.Concat(e.made, e.ended, e.used))
 		if !slices.ContainsFunc(frames, func(f frame) bool { return !isTestFile(f.file) }) {
 			continue
 		}
-		u := use{copy: x.copyOf(e), isReturn: e.isReturn, isByTest: b.isReleasedByTest(e), AliasUse: verdict.AliasUse{
+		u := use{copy: x.copyOf(e), isReturn: e.isReturn, isReleasedByTest: b.isReleasedByTest(e), AliasUse: verdict.AliasUse{
 			Kind:     string(e.loan),
 			After:    string(e.ending),
 			Lent:     b.placeOf(e.made),
@@ -42,7 +42,7 @@ func (x *Examination) usesOf(b *build, r run) (uses []use) {
 		} else if i := slices.IndexFunc(frames, isNew); i >= 0 {
 			u.Changed = b.placeOf(frames[i:])
 		}
-		u.isInChange = slices.ContainsFunc(frames, func(f frame) bool { return isWithin(x.functions, f) })
+		u.isInChange = slices.ContainsFunc(frames, func(f frame) bool { return isWithin(x.changedFunctions, f) })
 		u.ID = useID(cmp.Or(u.Changed, u.Lent))
 		if !slices.Contains(uses, u) {
 			uses = append(uses, u)
@@ -51,7 +51,7 @@ func (x *Examination) usesOf(b *build, r run) (uses []use) {
 	return uses
 }
 
-// isWithin reports whether a frame is in one of some functions.
+// isWithin reports whether f is in one of functions.
 func isWithin(functions []*change.Function, f frame) bool {
 	return slices.ContainsFunc(functions, func(function *change.Function) bool {
 		first, last := function.Lines()
@@ -59,7 +59,7 @@ func isWithin(functions []*change.Function, f frame) bool {
 	})
 }
 
-// useID returns the name by which the settings accept the uses that blame a line.
+// useID returns the name by which the accept list in the settings refers to the uses that are blamed on culprit.
 func useID(culprit verdict.CodeLine) string { return "alias " + culprit.Function }
 
 // isReleasedByTest reports whether a test has reused or released the memory that it passed to a
@@ -69,24 +69,24 @@ func (s sources) isReleasedByTest(e event) bool {
 	return e.isInput && (e.ending == evidence.EndChanged || len(release) > 0 && isTestFile(release[0].file))
 }
 
-// reportable leaves out the uses that tell a reviewer nothing about the change.
+// reportable returns uses without those that tell a reviewer nothing about the change.
 func reportable(uses []use) (kept []verdict.AliasUse) {
 	for _, u := range uses {
 		isUnrelated := u.Sporadic && !u.isInChange && u.Changed.At == ""
-		if !isUnrelated && !slices.ContainsFunc(uses, u.repeats) {
+		if !isUnrelated && !slices.ContainsFunc(uses, u.isRedundantWith) {
 			kept = append(kept, u.AliasUse)
 		}
 	}
 	return kept
 }
 
-// repeats reports whether another use shows the same fault, and says more about it.
-func (u use) repeats(other use) bool {
+// isRedundantWith reports whether other shows the same bug as u, and says more about it.
+func (u use) isRedundantWith(other use) bool {
 	switch {
 	case other.Released != u.Released || other.Sporadic:
 		return false
 	case u.copy == nil && other.copy != nil:
-		// A removed copy names the line to repair, and the loan in which it lies does not.
+		// A removed copy names the line to repair, and the loan in which the copy's origin lies does not.
 		return u.isReturn || u.ID == other.ID
 	case evidence.IsKnownFromPut(u.AliasUse) && !evidence.IsKnownFromPut(other.AliasUse):
 		// The buffer has outgrown its loan in some calls.

@@ -5,17 +5,17 @@ import (
 	"unsafe"
 )
 
-// Borrow is [BorrowAlways] for an unchanged method, whose loans can be turned off. A loan has no spare
-// capacity, and a working program may depend on that of the argument.
+// Borrow is [BorrowAlways] for an unchanged method, whose loans can be turned off. That is because a loan has no
+// spare capacity, and a working program may depend on the capacity of the argument.
 func Borrow(p *[]byte) (start uintptr) {
-	if sparesUnchanged {
+	if skipsUnchangedLoans {
 		return 0
 	}
 	return BorrowAlways(p)
 }
 
-// BorrowAlways replaces the argument of a method that must not keep it with a loan. The method defers
-// [Return] with the result.
+// BorrowAlways replaces *p, the argument of a method that must not keep it, with a loan. It returns the loan's
+// address, or 0 if it has made none. The method defers [Return] with that result.
 func BorrowAlways(p *[]byte) (start uintptr) {
 	if arena == nil || len(*p) == 0 || !isSampled() {
 		return 0
@@ -41,8 +41,8 @@ func Return(start uintptr) {
 	l.end(returned, &l.made)
 }
 
-// Detach returns bytes that no loan covers. A test's Write calls it, because a writer in a test
-// that keeps its argument is no fault of the change.
+// Detach returns a copy of p if p lies in a loan, and otherwise p. Methods such as Write in test files call it,
+// because a test's writer that keeps its argument is not a bug of the change.
 func Detach(p []byte) []byte {
 	if inArena(spanOf(p).start) {
 		return slices.Clone(p)
@@ -50,32 +50,32 @@ func Detach(p []byte) []byte {
 	return p
 }
 
-// inputs has the latest slices that tests have passed to the code. A constructor may have kept one,
-// of which a method makes a view later. The entries keep their memory from being reused.
+// inputs is a ring of the latest slices that tests have passed to the code under test. A constructor may have kept
+// such a slice, and a method may make a view of it later. The entries keep their memory from being reused.
 var (
-	inputs     [16][]byte
-	everInputs int
+	inputs      [16][]byte
+	inputsAdded int
 )
 
-// Input remembers an argument if it is a byte slice and the caller is a test. A test that changes its
-// own input and then looks at a result is testing a deliberate alias.
+// Input remembers x, an argument of the calling function, if x is a byte slice and a test has called that function.
+// A test that changes its own input and then looks at a result is testing a deliberate alias.
 func Input[T any](x T) {
-	if arena == nil || !isSlice[T]() {
+	if arena == nil || !isByteSlice[T]() {
 		return
 	}
-	b := *(*[]byte)(hide(unsafe.Pointer(&x)))
+	b := *(*[]byte)(hideFromEscapeAnalysis(unsafe.Pointer(&x)))
 	if len(b) == 0 || !isCalledByTest() {
 		return
 	}
-	// Bytes on a stack must not be stored, and get no view.
+	// The address of bytes on a stack must not be stored, and such bytes get no view.
 	if !inArena(spanOf(b).start) && !isGoMemory(unsafe.Pointer(&b[0])) {
 		return
 	}
 	lock()
 	defer unlock()
 	if !slices.ContainsFunc(inputs[:], func(known []byte) bool { return spanOf(known) == spanOf(b) }) {
-		inputs[everInputs%len(inputs)] = b
-		everInputs++
+		inputs[inputsAdded%len(inputs)] = b
+		inputsAdded++
 	}
 }
 
@@ -83,8 +83,9 @@ func isInput(b []byte) bool {
 	return slices.ContainsFunc(inputs[:], func(input []byte) bool { return spanOf(input).overlaps(spanOf(b)) })
 }
 
-// hide keeps what p points to from escaping to the heap, which would fail tests that count allocations.
-func hide(p unsafe.Pointer) unsafe.Pointer {
+// hideFromEscapeAnalysis returns p, but keeps what p points to from escaping to the heap. An escape would fail tests
+// that count allocations.
+func hideFromEscapeAnalysis(p unsafe.Pointer) unsafe.Pointer {
 	address := uintptr(p)
 	return *(*unsafe.Pointer)(unsafe.Pointer(&address))
 }

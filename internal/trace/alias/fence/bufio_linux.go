@@ -1,6 +1,6 @@
 package fence
 
-// Token lends the result of Scanner.Bytes anew, to the line that calls it.
+// Token lends b, the result of Scanner.Bytes, again, so that the loan names the source line that calls Bytes.
 func Token(b []byte) []byte {
 	if arena == nil || len(b) == 0 {
 		return b
@@ -8,6 +8,7 @@ func Token(b []byte) []byte {
 	return lendBuffered(b, false)
 }
 
+// lendBuffered is the Lend hook. It returns a loan of b, a part of a buffer of package bufio, if this call gets one.
 func lendBuffered(b []byte, isPeeked bool) []byte {
 	b = originOfLine(b)
 	if !isSampled() {
@@ -29,8 +30,8 @@ func lendBuffered(b []byte, isPeeked bool) []byte {
 	return lent
 }
 
-// originOfLine returns the origin of a lent line, and else b. That loan may have ended: a Scanner that has
-// stopped keeps its last token, and Bytes and Text may still return it.
+// originOfLine returns the origin of b if b is a loan of the kind line, and otherwise b. The loan may have ended: a
+// Scanner that has stopped keeps its last token, and Bytes and Text may still return it.
 func originOfLine(b []byte) []byte {
 	if !inArena(spanOf(b).start) {
 		return b
@@ -43,9 +44,9 @@ func originOfLine(b []byte) []byte {
 	return b
 }
 
-// advance ends the lines of a buffer. Programs commonly use the result of Peek after Discard, so
-// that ends only when the buffer's content moves.
-func advance(start, size uintptr, slides bool) {
+// onAdvance is the Advance hook. It ends the loans of lines and tokens in a buffer. Programs commonly use the result
+// of Peek after Discard, so such a loan ends only if slides is set, that is, when the buffer's content moves.
+func onAdvance(start, size uintptr, slides bool) {
 	buffer := span{start, size}
 	if !isWatched(buffer) {
 		return
@@ -53,8 +54,8 @@ func advance(start, size uintptr, slides bool) {
 	at := callers()
 	lock()
 	defer unlock()
-	for _, l := range watching(buffer) {
-		if l != nil && (l.kind == line || slides && l.holds(buffer)) {
+	for _, l := range loansWatching(buffer) {
+		if l != nil && (l.kind == line || slides && l.dependsOn(buffer)) {
 			l.end(advanced, &at)
 		}
 	}

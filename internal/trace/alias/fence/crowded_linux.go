@@ -6,16 +6,16 @@ import (
 	"unsafe"
 )
 
-// fullMark stands in the standard output where the room for loans has run out, and so tells package alias
-// which tests had ended by then.
+// fullMark is printed to standard output when the room for loans runs out. Its position in the output tells package
+// alias which tests had ended by then.
 const fullMark = "\x16msgpath: no room for further loans\n"
 
 var (
-	isFull   atomic.Bool
-	hasBegun atomic.Bool // a test has begun while there was room
+	isFull            atomic.Bool // a loan has not fitted
+	testBeganWithRoom atomic.Bool
 )
 
-// reportFull says once that a loan did not fit.
+// reportFull reports that a loan did not fit, and prints fullMark. Later calls do nothing.
 func reportFull() {
 	if isFull.Swap(true) {
 		return
@@ -24,13 +24,13 @@ func reportFull() {
 	_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE, uintptr(syscall.Stdout), uintptr(unsafe.Pointer(unsafe.StringData(fullMark))), uintptr(len(fullMark)))
 }
 
-// IsCrowdedOut reports whether the test that begins is to be skipped, because earlier ones have used up
-// the room for loans. Package alias runs it in a fresh process. That would not help if the room was gone
-// before the first test.
+// IsCrowdedOut reports whether the calling test should be skipped, because earlier tests have used up the room for
+// loans. Package alias then runs the test in a fresh process. If the room was gone before the first test, a fresh
+// process would not help, so the result is false.
 func IsCrowdedOut() bool {
 	if !isFull.Load() {
-		hasBegun.Store(true)
+		testBeganWithRoom.Store(true)
 		return false
 	}
-	return hasBegun.Load()
+	return testBeganWithRoom.Load()
 }

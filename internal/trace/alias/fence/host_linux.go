@@ -5,7 +5,8 @@ import (
 	"unsafe"
 )
 
-// This file stands in for what package instrument has added to the runtime. The overlay replaces it.
+// This file stands in for what package instrument adds to the runtime, so that the package compiles on its own. In a
+// test binary, ../inject/host.go.txt replaces this file and declares the same names.
 
 // hooks are called by the standard library.
 var hooks = new(struct {
@@ -17,13 +18,14 @@ var hooks = new(struct {
 	Put func(pool uintptr, x any) bool
 	// Lend returns what package bufio is to return in place of a part of its buffer.
 	Lend func(b []byte, peeked bool) []byte
-	// Advance says that package bufio reads on in a buffer, and whether it moves the content.
+	// Advance says that package bufio reads further in a buffer. slides is set if it moves the buffer's content.
 	Advance func(start, size uintptr, slides bool)
 	// Reading says that a read into a range begins. It may block, and may store nothing.
 	Reading func(start, size uintptr)
 	// Overwrite says that a read, or a write to a bytes.Buffer, has stored bytes in a range.
 	Overwrite func(start, size uintptr)
-	// Moved says that a call of memmove, with a return address, has stored bytes in a range. It runs on the system stack.
+	// Moved says that a call of memmove has stored bytes in a range. caller is the return address of that call.
+	// Moved runs on the system stack.
 	Moved func(start, size, caller uintptr)
 	// Kernel says that a system call is about to access a range.
 	Kernel func(start, size uintptr, write bool)
@@ -36,19 +38,19 @@ var (
 	// goroutine identifies the calling goroutine.
 	goroutine = func() uint64 { return 0 }
 
-	// watchMoves makes memmove call Moved from now on.
+	// watchMoves makes all later calls of memmove call the Moved hook.
 	watchMoves = func() {}
 
-	// mover returns, on the system stack, the calls of the goroutine that has called memmove.
+	// mover returns the call stack of the goroutine that has called memmove. It runs on the system stack.
 	mover = func() (at stack) { return at }
 
 	// objectSize returns the size of the heap object at an address, and whether the address is
 	// in the heap or in a global variable. Other memory may be unmapped at any time.
 	objectSize = func(unsafe.Pointer) (size uintptr, isGo bool) { return 0, false }
 
-	// frameAt describes an entry of a stack, without allocating.
+	// frameAt returns the function and position of a program counter from a stack, without allocating.
 	frameAt = func(uintptr) (function, file string, line int) { return "", "", 0 }
 
-	// stackHash identifies the innermost calls of the goroutine, much faster than runtime.Callers.
+	// stackHash returns a hash of the goroutine's innermost calls. It is much faster than runtime.Callers.
 	stackHash = func() uintptr { return 0 }
 )

@@ -5,9 +5,9 @@ import (
 	"unsafe"
 )
 
-// This file ends views when something happens to their origin.
+// This file ends views when something happens to their origin, the bytes that the program would hold without the check.
 
-// endIfChanged ends a view whose origin no longer has its first content.
+// endIfChanged ends a view if its origin differs from the snapshot, or lies in a loan that has ended.
 func (l *loan) endIfChanged() {
 	if l.snapshot == nil || l.ending != notEnded {
 		return
@@ -15,7 +15,7 @@ func (l *loan) endIfChanged() {
 	if outer := loanAt(spanOf(l.origin).start); outer != nil {
 		outer.endIfChanged()
 		if outer.ending != notEnded {
-			l.end(outer.ending, &outer.ended) // it was no longer watched
+			l.end(outer.ending, &outer.ended) // outer.end has missed l, which had left the watched table
 		}
 		if outer.protection == closed {
 			return
@@ -26,9 +26,9 @@ func (l *loan) endIfChanged() {
 	}
 }
 
-// noteRelease gives a view that was overwritten the ending of its origin, if that has been released since.
-// A test may need the overwrite, but that is no excuse for a use after the release.
-func (l *loan) noteRelease() {
+// inheritRelease gives a view that was overwritten the ending of its origin, if the origin has been released since,
+// as by Put. A test may need the overwrite, but that is no excuse for a use after the release.
+func (l *loan) inheritRelease() {
 	if l.ending == notEnded || l.ending.isRelease() {
 		return
 	}
@@ -40,52 +40,53 @@ func (l *loan) noteRelease() {
 		}
 		origin = spanOf(outer.origin)
 	}
-	for i := range idle {
-		if origin.overlaps(idle[i].span()) {
-			l.ending, l.ended = putBack, idle[i].put
+	for i := range idleBuffers {
+		if origin.overlaps(idleBuffers[i].span()) {
+			l.ending, l.ended = putBack, idleBuffers[i].put
 		}
 	}
 }
 
-// writtenOrigin returns the byte that the first write through a view would have changed.
+// writtenOrigin returns the byte of the origin that the first write through a view would have changed.
 func (l *loan) writtenOrigin() span {
 	return span{spanOf(l.origin).start + l.firstWrite - l.bytes.start, 1}
 }
 
-// holds reports whether a view depends on the content of s. Spare capacity matters only
-// once something has been appended.
-func (l *loan) holds(s span) bool {
+// dependsOn reports whether a store into s, which overlaps the origin of l, affects l. Spare capacity is affected
+// only once something has been appended, and only if s covers the first byte that was written.
+func (l *loan) dependsOn(s span) bool {
 	return !l.isSpare || l.firstWrite != 0 && s.overlaps(l.writtenOrigin())
 }
 
 // endOtherHolders ends the views that would have seen the first write through l.
 func (l *loan) endOtherHolders(at *stack) {
 	target := l.writtenOrigin()
-	for _, other := range watching(target) {
-		if other != nil && other != l && other.isView() && other.holds(target) {
+	for _, other := range loansWatching(target) {
+		if other != nil && other != l && other.isView() && other.dependsOn(target) {
 			other.end(written, at)
 		}
 	}
 }
 
-// reading watches the views of a range again, because the owner of the buffer has moved on.
-func reading(start, size uintptr) {
+// onReading is the Reading hook. It closes the pages of the removed copies in a range, so that their next use is
+// seen, because the owner of the buffer is about to reuse it.
+func onReading(start, size uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {
 		return
 	}
 	lock()
 	defer unlock()
-	for _, l := range watching(target) {
-		if l != nil && l.copy != 0 && !l.isSpare {
+	for _, l := range loansWatching(target) {
+		if l != nil && l.copyNumber != 0 && !l.isSpare {
 			l.watchAgain()
 		}
 	}
 }
 
-// overwrite ends the loans whose origin has been stored to. The content may be the same as before,
-// as it is in a benchmark that repeats one message.
-func overwrite(start, size uintptr) {
+// onOverwrite is the Overwrite hook. It ends the loans whose origin has been stored to, even if the content is the
+// same as before, as it is in a benchmark that repeats one message.
+func onOverwrite(start, size uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {
 		return
@@ -93,27 +94,29 @@ func overwrite(start, size uintptr) {
 	at := callers()
 	lock()
 	defer unlock()
-	endHolders(target, &at)
+	endOverwritten(target, &at)
 }
 
-func endHolders(target span, at *stack) {
-	for _, l := range watching(target) {
-		if l != nil && l.holds(target) {
+func endOverwritten(target span, at *stack) {
+	for _, l := range loansWatching(target) {
+		if l != nil && l.dependsOn(target) {
 			l.end(overwritten, at)
 		}
 	}
 }
 
-// inlinedReaders have no hook of their own, because that would change what their callers allocate.
+// inlinedReaders are the Read methods that have no hook of their own, because a hook would prevent inlining and so
+// change what their callers allocate.
 var inlinedReaders = []string{
 	"bytes.(*Buffer).Read",
 	"bytes.(*Reader).Read", "bytes.(*Reader).ReadAt",
 	"strings.(*Reader).Read", "strings.(*Reader).ReadAt",
 }
 
-// moved does what overwrite does for the copy in one of the inlinedReaders. Like the signal handler, it cannot be
-// preempted, and must not allocate. It may be called with the lock held, but not for a reader.
-func moved(start, size, caller uintptr) {
+// onMoved is the Moved hook. It does what onOverwrite does, for the copy in one of the inlinedReaders. Like the
+// signal handler, it cannot be preempted and must not allocate. It may be called with the lock held, but then the
+// caller is not such a reader, so onMoved returns before it takes the lock.
+func onMoved(start, size, caller uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {
 		return
@@ -122,25 +125,27 @@ func moved(start, size, caller uintptr) {
 		return
 	}
 	at := mover()
-	acquire()
-	endHolders(target, &at)
+	spinLock()
+	endOverwritten(target, &at)
 	locked.Store(false)
 }
 
-// Copied returns n, the result of a call of copy with the destination dst.
+// Copied wraps a call of copy with the destination dst and the result n. It ends the loans whose origin the call
+// has overwritten, and returns n.
 func Copied[T any](n int, dst T) int {
-	if everWatched.Load() != 0 && isSlice[T]() {
-		overwrite(spanOf(*(*[]byte)(unsafe.Pointer(&dst))).start, uintptr(n))
+	if watchesAdded.Load() != 0 && isByteSlice[T]() {
+		onOverwrite(spanOf(*(*[]byte)(unsafe.Pointer(&dst))).start, uintptr(n))
 	}
 	return n
 }
 
-// Appended returns the result of a call of append with the first argument old.
+// Appended wraps a call of append with the first argument old. It ends the loans whose origin the call has
+// overwritten, and returns result.
 func Appended[T any](result, old T) T {
-	if everWatched.Load() != 0 && isSlice[T]() {
+	if watchesAdded.Load() != 0 && isByteSlice[T]() {
 		b, before := *(*[]byte)(unsafe.Pointer(&result)), *(*[]byte)(unsafe.Pointer(&old))
 		added := spanOf(b[min(len(before), len(b)):])
-		overwrite(added.start, added.size)
+		onOverwrite(added.start, added.size)
 	}
 	return result
 }

@@ -12,39 +12,39 @@ type event string
 const (
 	started   event = "started"   // the check is on
 	full      event = "full"      // there is no room for a loan
-	reached   event = "reached"   // the place of a removed copy has run
-	lent      event = "lent"      // the copy has been put back
-	part      event = "part"      // its origin is a small part of a large object
-	contained event = "contained" // it is used during the call that made it
-	elsewhere event = "elsewhere" // it is used during that call, by another goroutine
-	outlived  event = "outlived"  // it is used after that call
-	modified  event = "modified"  // it is written to, which would change its origin
+	reached   event = "reached"   // the line of a removed copy has run, but has made no loan
+	lent      event = "lent"      // a removed copy has been put back
+	part      event = "part"      // the copy's origin is a small part of a large object
+	contained event = "contained" // the copy is used during the call that made it
+	elsewhere event = "elsewhere" // the copy is used during that call, by another goroutine
+	outlived  event = "outlived"  // the copy is used after that call
+	modified  event = "modified"  // the copy is written to, which would change its origin
 	invalid   event = "invalid"   // a loan of any kind is used after its end
 )
 
 var (
-	output   int  // descriptor of the file of reports
-	noLoan   loan // for reports about the process
-	noUse    use
-	reported [1 << 16]uint64
-	text     [1 << 16]byte // of the report that is being written
-	length   int
+	reportFD       int
+	noLoan         loan // for reports about the process
+	noUse          use
+	reportedHashes [1 << 16]uint64
+	reportBuf      [1 << 16]byte // the report that is being written
+	reportLen      int           // bytes of reportBuf in use
 )
 
-// report appends a line to the output, unless the same line was written before. Its fields are
-// separated by tabs: the event; the loan's kind, ending and number of the removed copy; whether a test
-// passed its origin; whether the use is a return; and the stacks where the loan was made, ended and was
-// used. A stack is a list of function, file and line, each followed by a zero byte.
+// report appends a line to the file of reports, unless the same line was written before. Its fields are separated by
+// tabs: the event; the loan's kind, ending and number of the removed copy; whether a test passed the loan's origin;
+// whether the use is a return; and the stacks where the loan was made, ended and was used. A stack is a list of
+// function, file and line, each followed by a zero byte.
 func report(e event, l *loan, u *use) {
-	length = 0
-	add(string(e), '\t')
-	add(kindNames[l.kind], '\t')
-	add(endingNames[l.ending], '\t')
-	addNumber(l.copy, '\t')
-	add(strconv.FormatBool(l.isInput), '\t')
-	add(strconv.FormatBool(u.isReturn), '\t')
+	reportLen = 0
+	addText(string(e), '\t')
+	addText(kindNames[l.kind], '\t')
+	addText(endingNames[l.ending], '\t')
+	addNumber(l.copyNumber, '\t')
+	addText(strconv.FormatBool(l.isInput), '\t')
+	addText(strconv.FormatBool(u.isReturn), '\t')
 	stacks := [...]*stack{&l.made, &l.ended, &u.at}
-	if !isFirst(text[:length], &stacks) {
+	if !isNewReport(reportBuf[:reportLen], &stacks) {
 		return
 	}
 	for _, s := range stacks {
@@ -53,13 +53,15 @@ func report(e event, l *loan, u *use) {
 				addFrame(pc)
 			}
 		}
-		add("", '\t')
+		addText("", '\t')
 	}
-	text[length-1] = '\n'
-	_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE, uintptr(output), uintptr(unsafe.Pointer(&text)), uintptr(length))
+	reportBuf[reportLen-1] = '\n'
+	_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE, uintptr(reportFD), uintptr(unsafe.Pointer(&reportBuf)), uintptr(reportLen))
 }
 
-func isFirst(fields []byte, stacks *[3]*stack) bool {
+// isNewReport records the hash of a report, and reports whether reportedHashes lacked it. A hash replaces any
+// other in its slot, so a report may be written more than once.
+func isNewReport(fields []byte, stacks *[3]*stack) bool {
 	const mix = 0x9e3779b97f4a7c15
 	hash := uint64(1)
 	for _, c := range fields {
@@ -70,31 +72,31 @@ func isFirst(fields []byte, stacks *[3]*stack) bool {
 			hash = (hash ^ uint64(pc)) * mix
 		}
 	}
-	slot := &reported[hash>>48]
-	first := *slot != hash
+	slot := &reportedHashes[hash>>48]
+	isNew := *slot != hash
 	*slot = hash
-	return first
+	return isNew
 }
 
 func addFrame(pc uintptr) {
 	const reserve = 64 // for the number and the separators
 	function, file, line := frameAt(pc)
-	if length+len(function)+len(file)+reserve > len(text) {
+	if reportLen+len(function)+len(file)+reserve > len(reportBuf) {
 		return
 	}
-	add(function, 0)
-	add(file, 0)
+	addText(function, 0)
+	addText(file, 0)
 	addNumber(line, 0)
 }
 
-func addNumber(n int, end byte) {
+func addNumber(n int, separator byte) {
 	var digits [20]byte
-	length += copy(text[length:], strconv.AppendInt(digits[:0], int64(n), 10))
-	add("", end)
+	reportLen += copy(reportBuf[reportLen:], strconv.AppendInt(digits[:0], int64(n), 10))
+	addText("", separator)
 }
 
-func add(s string, end byte) {
-	length += copy(text[length:], s)
-	text[length] = end
-	length++
+func addText(s string, separator byte) {
+	reportLen += copy(reportBuf[reportLen:], s)
+	reportBuf[reportLen] = separator
+	reportLen++
 }

@@ -1,9 +1,10 @@
 package fence
 
 // A Scope is one call of a function, or of a function literal, in which a copy was removed.
-type Scope struct{ last *loan }
+type Scope struct{ last *loan } // last is the newest view of the call, and loan.previous leads to the others
 
-// End is deferred by that call. The next use of each of its views shows that the bytes outlive it.
+// End is deferred by the call that s stands for. After End, the next use of each view of s shows that its bytes
+// outlive the call.
 func (s *Scope) End() {
 	if s.last == nil {
 		return
@@ -11,42 +12,43 @@ func (s *Scope) End() {
 	lock()
 	defer unlock()
 	for l := s.last; l != nil; l = l.previous {
-		l.leave()
+		l.markCallReturned()
 	}
 }
 
-// Returned follows a call that got the bytes of the removed copy with a number. Their next use shows that
-// they outlive that call.
+// Returned runs after a call that got the bytes of the removed copy with the given number. The next use of those
+// bytes shows that they outlive that call.
 func (s *Scope) Returned(number int) {
 	if s.last == nil {
 		return
 	}
 	lock()
 	defer unlock()
-	for l := s.last; l != nil && !(l.copy == number && l.hasLeft); l = l.previous { // the earlier ones have left too
-		if l.copy == number {
-			l.leave()
+	// The loop stops at a view of this copy that is marked already, because the earlier ones are marked too.
+	for l := s.last; l != nil && !(l.copyNumber == number && l.callHasReturned); l = l.previous {
+		if l.copyNumber == number {
+			l.markCallReturned()
 		}
 	}
 }
 
-func (l *loan) leave() {
-	l.hasLeft = true
-	l.closings = 0
+func (l *loan) markCallReturned() {
+	l.callHasReturned = true
+	l.rewatchCount = 0
 	l.watchAgain()
 }
 
-// watchAgain closes a view, and the views of it, so that the next use is seen.
+// watchAgain closes the pages of a view, and those of the views of it, so that the next use is seen.
 func (l *loan) watchAgain() {
-	const maxClosings = 16 // each may cost a fault
-	if l.staysOpen || l.closings == maxClosings {
+	const maxRewatches = 16 // each time may cost a page fault
+	if l.staysOpen || l.rewatchCount == maxRewatches {
 		return
 	}
 	if l.protection != closed {
-		l.closings++
+		l.rewatchCount++
 		l.protect(closed)
 	}
-	for _, inner := range watching(l.bytes) {
+	for _, inner := range loansWatching(l.bytes) {
 		if inner != nil {
 			inner.watchAgain()
 		}

@@ -8,18 +8,18 @@ import (
 // onlyCopy is the number of the one removed copy that is put back. With 0 none is, and with -1 all are.
 var onlyCopy = -1
 
-// sparesUnchanged is set if unchanged methods get their arguments as they are.
-var sparesUnchanged bool
+// skipsUnchangedLoans is set if unchanged methods get their arguments as they are, and not as loans.
+var skipsUnchangedLoans bool
 
-// init turns the check on if MSGPATH_FENCE names a file for the reports. Without it, the program
-// behaves like an ordinary build. MSGPATH_FENCE_COPY sets onlyCopy, and MSGPATH_FENCE_SPARE sparesUnchanged.
+// init turns the check on if MSGPATH_FENCE names a file for the reports. Without that variable, the program behaves
+// like an ordinary build. MSGPATH_FENCE_COPY sets onlyCopy, and MSGPATH_FENCE_SPARE sets skipsUnchangedLoans.
 func init() {
-	name, wanted := syscall.Getenv("MSGPATH_FENCE")
-	if !wanted {
+	name, isOn := syscall.Getenv("MSGPATH_FENCE")
+	if !isOn {
 		return
 	}
 	var err error
-	if output, err = syscall.Open(name, syscall.O_WRONLY|syscall.O_APPEND|syscall.O_CLOEXEC, 0); err != nil {
+	if reportFD, err = syscall.Open(name, syscall.O_WRONLY|syscall.O_APPEND|syscall.O_CLOEXEC, 0); err != nil {
 		return
 	}
 	const private = syscall.MAP_PRIVATE | syscall.MAP_ANON | syscall.MAP_NORESERVE
@@ -31,10 +31,10 @@ func init() {
 			return
 		}
 	}
-	_, sparesUnchanged = syscall.Getenv("MSGPATH_FENCE_SPARE")
-	hooks.Fault, hooks.Kernel = fault, kernel
-	hooks.Get, hooks.Put = get, put
-	hooks.Lend, hooks.Advance = lendBuffered, advance
-	hooks.Reading, hooks.Overwrite, hooks.Moved = reading, overwrite, moved
+	_, skipsUnchangedLoans = syscall.Getenv("MSGPATH_FENCE_SPARE")
+	hooks.Fault, hooks.Kernel = onFault, onSyscall
+	hooks.Get, hooks.Put = onPoolGet, onPoolPut
+	hooks.Lend, hooks.Advance = lendBuffered, onAdvance
+	hooks.Reading, hooks.Overwrite, hooks.Moved = onReading, onOverwrite, onMoved
 	report(started, &noLoan, &noUse)
 }
