@@ -7,7 +7,8 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A graph holds the places that each value of one function may refer to, and the edges between those places.
+// A graph is the points-to graph of one function. It holds the places (objects and fields) that each value may refer
+// to, which are called the value's targets, and the edges between those places.
 type graph struct {
 	order
 	program *program
@@ -18,10 +19,10 @@ type graph struct {
 	hasGrown  bool // the current pass has added a target or an edge
 
 	allMentions []*ssa.DebugRef                     // caches the result of mentions
-	staleAfter  map[ssa.Instruction]ssa.Instruction // for each stale use, the refill before it
+	staleAfter  map[ssa.Instruction]ssa.Instruction // for each use of a slice whose buffer was overwritten, the call that did so
 }
 
-// A slot is a value, or one part of a tuple.
+// A slot is an SSA value, or one element of a value that is a tuple.
 type slot struct {
 	value ssa.Value
 	index int
@@ -43,13 +44,13 @@ type rootKey struct {
 }
 
 // graphOf builds the graph of a function, which must have a body.
-func (p *program) graphOf(code *ssa.Function) *graph {
-	g := &graph{order: orderOf(code), program: p, targets: make(map[slot][]*place), rootByKey: make(map[rootKey]*place)}
-	for i, v := range code.Params {
+func (p *program) graphOf(fn *ssa.Function) *graph {
+	g := &graph{order: orderOf(fn), program: p, targets: make(map[slot][]*place), rootByKey: make(map[rootKey]*place)}
+	for i, v := range fn.Params {
 		g.addTargets(v, g.root(rootKey{kind: parameter, name: v.Name(), index: i}))
 	}
-	for i, v := range code.FreeVars {
-		g.addTargets(v, g.root(rootKey{kind: parameter, name: v.Name(), index: len(code.Params) + i}))
+	for i, v := range fn.FreeVars {
+		g.addTargets(v, g.root(rootKey{kind: parameter, name: v.Name(), index: len(fn.Params) + i}))
 	}
 
 	blocks := g.sortedBlocks()
@@ -91,7 +92,7 @@ func (g *graph) newBytes(at ssa.Instruction) *place {
 // pointsTo returns the places that a value may refer to.
 func (g *graph) pointsTo(v ssa.Value) []*place {
 	if variable, ok := v.(*ssa.Global); ok {
-		return []*place{g.root(rootKey{kind: global, name: variable.String()}).seenAs(variable.Type())}
+		return []*place{g.root(rootKey{kind: global, name: variable.String()}).recordType(variable.Type())}
 	}
 	return g.targets[slot{v, 0}]
 }
@@ -112,7 +113,7 @@ func (g *graph) addSlotTargets(s slot, places ...*place) {
 	}
 	for _, p := range places {
 		if known := g.targets[s]; len(known) < maxTargets && !slices.Contains(known, p) {
-			g.targets[s] = append(known, p.seenAs(s.typ()))
+			g.targets[s] = append(known, p.recordType(s.typ()))
 			g.hasGrown = true
 		}
 	}
@@ -128,7 +129,7 @@ func (g *graph) addEdge(e edge) {
 	g.hasGrown = true
 }
 
-// mark records that places go to the channel or goroutine sink k, or that the action k is done to them.
+// mark adds an edge from the root of kind k to each of places. k is channel, goroutine or an action such as written.
 func (g *graph) mark(k kind, places []*place, at ssa.Instruction) {
 	g.addToSink(rootKey{kind: k}, places, at)
 }
@@ -141,14 +142,15 @@ func (g *graph) marked(k kind) []*edge {
 	return nil
 }
 
-// addToSink records that some places go to a sink that is not memory.
+// addToSink adds an edge from the root sink, such as a result or an unknown callee, to each of places.
 func (g *graph) addToSink(sink rootKey, places []*place, at ssa.Instruction) {
 	for _, p := range places {
 		g.addEdge(edge{from: g.root(sink), to: p, at: at})
 	}
 }
 
-// load returns the places that a value of type t refers to, if the instruction at reads it from the places in from.
+// load models the instruction at, which reads a value of type t from the places in from. It returns the places that
+// the value may refer to.
 func (g *graph) load(from []*place, t types.Type, at ssa.Instruction) (places []*place) {
 	if !canLeadToBytes(t) {
 		return nil
@@ -162,15 +164,16 @@ func (g *graph) load(from []*place, t types.Type, at ssa.Instruction) (places []
 		for _, e := range edges {
 			places = append(places, e.to)
 		}
-		// Memory that this call did not allocate had content already. A string in it is assumed to be immutable.
+		// Memory that the function did not allocate had content on entry, which the child pointee represents. Strings are
+		// left out, because they are assumed to be immutable.
 		if isUntouched && p.kind != allocated && p.depth() < maxDepth && !isString(t) {
-			places = append(places, p.child(pointee).seenAs(t))
+			places = append(places, p.child(pointee).recordType(t))
 		}
 	}
 	return distinct(places)
 }
 
-// store records that the instruction at writes a value of type t, which refers to places, to the places in into.
+// store models the instruction at, which writes a value of type t to the places in into. The value refers to places.
 func (g *graph) store(into, places []*place, t types.Type, at ssa.Instruction) {
 	if !canLeadToBytes(t) {
 		return
@@ -243,6 +246,6 @@ func (g *graph) edgesAtReturn(p *place) (edges []*edge) {
 
 // isPlainParameter reports whether p is a parameter itself: not its field, a receiver or a captured variable.
 func (g *graph) isPlainParameter(p *place) bool {
-	isReceiver := p.index == 0 && g.code.Signature.Recv() != nil
-	return p.kind == parameter && p.parent == nil && p.index < len(g.code.Params) && !isReceiver
+	isReceiver := p.index == 0 && g.fn.Signature.Recv() != nil
+	return p.kind == parameter && p.parent == nil && p.index < len(g.fn.Params) && !isReceiver
 }

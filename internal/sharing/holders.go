@@ -7,8 +7,9 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file finds the bytes that a function allocates and gives to several holders, that is, places that refer to
-// them. The bytes came from nobody else, so their origin stays private, but each holder sees the others' writes:
+// This file finds bytes that a function allocates and then gives to several holders, such as two channels or two
+// fields. Such bytes keep the origin private, because they came from nobody else, but each holder sees what the others
+// write. Each flow of the bytes leads to one holder, which is called the flow's sink:
 //
 //	p := make([]byte, n)
 //	a <- p
@@ -25,7 +26,7 @@ func markSeveralHolders(flows []flow) {
 	}
 }
 
-// sharesBytesWith reports whether one call can give the same new bytes to the sinks of both w and other.
+// sharesBytesWith reports whether one call of the function can give the same new bytes to the sinks of w and other.
 func (w flow) sharesBytesWith(other flow) bool {
 	if w.bytes() != other.bytes() || w.isStringData() || other.isStringData() {
 		return false
@@ -35,12 +36,14 @@ func (w flow) sharesBytesWith(other flow) bool {
 	}
 	g := w.graph
 	producer := w.bytes().root().producer
-	// The holders are at the first edges in which the two paths differ.
+	// Find the first edges in which the two paths differ. Those edges start at the two holders.
 	for i := range min(len(w.path), len(other.path)) {
 		a, b := w.path[i], other.path[i]
 		switch {
 		case a == b:
-		case a.at == b.at: // all buffers that a callee makes are one place, and a select sends only once
+		case a.at == b.at:
+			// One instruction adds both edges. A select does not share the bytes, because it runs only one case. Nor does
+			// the call that produced them count: the graph merges all buffers that a callee allocates, so they may differ.
 			_, isSelect := a.at.(*ssa.Select)
 			return a.from != b.from && a.at != producer && !isSelect
 		case a.from == b.from && a.from.kind.isMemory() && !a.from.isElement(): // one variable, set twice
@@ -84,26 +87,26 @@ func (w flow) fillsBufferFor(other flow) bool {
 
 // isStringData reports whether the new bytes of a flow are a string, which no holder can change.
 func (w flow) isStringData() bool {
-	made, isValue := w.bytes().root().producer.(ssa.Value)
+	produced, isValue := w.bytes().root().producer.(ssa.Value)
 	field := w.path[len(w.path)-1].from.field
-	return (isValue && isString(made.Type())) || (field != nil && isString(field.Type()))
+	return (isValue && isString(produced.Type())) || (field != nil && isString(field.Type()))
 }
 
-// valuesOfOtherHolders returns the expressions that give the bytes of a flow to their other holders. A run sees
-// the effect of one holder's write on another only if a copy is put back for both.
+// valuesOfOtherHolders returns the expressions that give the bytes of w to their other holders. Package alias can
+// detect that one holder's write affects another only if it inserts a copy for both.
 func (x *comparison) valuesOfOtherHolders(w flow) (values []Value) {
 	mention, _ := x.after.mentionNearestSink(w)
 	for _, other := range x.after.flows {
-		// A copy would blame the change for holders that shared the bytes before.
-		if !w.sharesBytesWith(other) || x.before.tally[fact{severalHolders, other.sink}] > 0 {
+		// Skip holders that already shared bytes in the base. A copy for them would blame the change for that sharing.
+		if !w.sharesBytesWith(other) || x.before.tally[fact{severalHoldersOrigin, other.sink}] > 0 {
 			continue
 		}
 		otherMention, value := x.after.mentionNearestSink(other)
 		if mention == nil || otherMention == nil || x.after.mayFillAfter(otherMention, w) {
 			continue
 		}
-		// In a run, a write through one copy invalidates the whole of another. So no copy is put back for the
-		// holder of a different part of the buffer.
+		// Package alias treats a write through one inserted copy as invalidating all of the other copy. That would be wrong
+		// for holders of different parts of the buffer, so both must get the same value or the same expression.
 		if mention.X == otherMention.X || types.ExprString(mention.Expr) == types.ExprString(otherMention.Expr) {
 			values = append(values, value)
 		}

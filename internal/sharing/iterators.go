@@ -8,8 +8,9 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file reads a range over a function as an ordinary loop. The SSA builder would move the loop's body into a
-// function with synthetic parameters, and every fact in the body would differ after an edit such as this by go fix:
+// This file makes the analysis treat a range over a function as an ordinary loop. By default, the SSA builder moves
+// the body of such a loop into a function with synthetic parameters. The whole body would then seem to have changed
+// after a harmless edit, such as this one by go fix:
 //
 //	for _, part := range bytes.Split(b, comma) {  =>  for part := range bytes.SplitSeq(b, comma) {
 
@@ -42,7 +43,7 @@ func inlineLoopBodies(file *ast.File, info *types.Info) {
 	}
 }
 
-// signatureOf returns the signature of a function type, or of a type parameter that stands for one, or else nil.
+// signatureOf returns the signature of t if t is a function type or a type parameter constrained to one, or else nil.
 func signatureOf(t types.Type) *types.Signature {
 	if t == nil { // the source has an error
 		return nil
@@ -70,14 +71,15 @@ func iteratorOf(n ssa.Node) ssa.Value {
 	return nil
 }
 
-// collectionOf returns x if a loop ranges over a value such as bytes.Lines(x) or maps.Values(x), or else nil.
+// collectionOf returns x if iterator is a call such as bytes.Lines(x) or maps.Values(x) and a loop ranges over it.
+// Otherwise it returns nil.
 func collectionOf(iterator ssa.Value) ssa.Value {
 	call, ok := iterator.(*ssa.Call)
 	if !ok || len(call.Call.Args) == 0 {
 		return nil
 	}
-	code := functionRunBy(call)
-	if code == nil || code.Pkg == nil || !slices.Contains(followedStdPackages, code.Pkg.Pkg.Path()) {
+	fn := functionRunBy(call)
+	if fn == nil || fn.Pkg == nil || !slices.Contains(followedStdPackages, fn.Pkg.Pkg.Path()) {
 		return nil
 	}
 	for _, user := range *call.Referrers() {
@@ -88,7 +90,7 @@ func collectionOf(iterator ssa.Value) ssa.Value {
 	return nil
 }
 
-// readNext reads the step of a loop over a map, a string or an iterator.
+// readNext adds to g the values that one iteration of a loop over a map, a string or an iterator yields.
 func (g *graph) readNext(at *ssa.Next) {
 	loop := at.Iter.(*ssa.Range)
 	key, value := slot{at, 1}, slot{at, 2}
@@ -99,7 +101,8 @@ func (g *graph) readNext(at *ssa.Next) {
 		}
 		return
 	}
-	// for row := range table.Each calls a method. A function literal has been read where it was made.
+	// If the iterator is a method value, as in for row := range table.Each, apply the method's summary.
+	// A function literal is handled by readClosure.
 	if method, ok := iterator.(*ssa.MakeClosure); ok && method.Fn.Parent() == nil {
 		yield, receiver := []*place(nil), g.pointsTo(method.Bindings[0])
 		g.apply(g.program.summaryOf(method.Fn.(*ssa.Function)), [][]*place{yield, receiver}, loop)
@@ -109,9 +112,9 @@ func (g *graph) readNext(at *ssa.Next) {
 		switch {
 		case collection == nil: // any other iterator may reuse what it yields
 			g.addSlotTargets(s, g.callbackArgument(i, at))
-		case types.Identical(s.typ(), collection.Type()): // bytes.Lines and slices.Chunk yield parts
+		case types.Identical(s.typ(), collection.Type()): // bytes.Lines and slices.Chunk yield subslices
 			g.addSlotTargets(s, g.pointsTo(collection)...)
-		case isKeyOf(s.typ(), collection.Type()): // as in a range over the map itself, keys are not followed
+		case isKeyOf(s.typ(), collection.Type()): // keys are ignored, as in a range over the map itself
 		default: // slices.Values and maps.All yield elements
 			g.addSlotTargets(s, g.load(elements(g.pointsTo(collection)), s.typ(), at)...)
 		}

@@ -7,9 +7,10 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file walks from the sink of a flow back to its bytes, to find the line of a finding and the expression
-// at which a copy can be put back. It relies on mentions. A mention is an [ssa.DebugRef], which ties a value to an
-// expression in the source. In debug mode, the builder adds one after each expression and each assignment.
+// This file finds the line of a finding, and the expression at which package alias can put a removed copy back. To do
+// so, it walks back from the sink of a flow (where the bytes end up, such as a result) to where they came from.
+// It relies on mentions. A mention is an [ssa.DebugRef], which ties a value to an expression in the source. In debug
+// mode, the SSA builder adds one after each expression and each assignment.
 
 func (x *comparison) findingOf(m match) Finding {
 	steps := x.after.steps(m.flow)
@@ -33,10 +34,12 @@ func (x *comparison) findingOf(m match) Finding {
 
 // wasCopied reports whether the base copied the bytes of a flow.
 func (x *comparison) wasCopied(w flow) bool {
-	if w.bytes().kind == allocated { // all such buffers have one origin, so an unrelated copy must not count
-		return x.countFell(fact{private, aCopy})
+	// All bytes that the function allocates have the same origin, so any copy of such bytes in the base would match.
+	// Require that a copy is gone.
+	if w.bytes().kind == allocated {
+		return x.countFell(fact{private, copySink})
 	}
-	return x.before.tally[fact{w.origin, aCopy}] > 0
+	return x.before.tally[fact{w.origin, copySink}] > 0
 }
 
 // isOnNewLine reports whether the bytes of a flow pass through a line that the change adds.
@@ -47,7 +50,8 @@ func (x *comparison) isOnNewLine(w flow) bool {
 	})
 }
 
-// findingLine returns the first new line among steps, or else the edited line that is nearest to the first step.
+// findingLine returns the line of the first of steps that is on a line that the change adds. If there is none, it
+// returns the edited line that is nearest to the first step.
 func (x *comparison) findingLine(steps []ssa.Instruction) int {
 	sinkLine := 0
 	for _, step := range steps {
@@ -65,7 +69,7 @@ func (x *comparison) findingLine(steps []ssa.Instruction) int {
 	return x.NearestEdit(sinkLine)
 }
 
-// valuesToCopy returns the expression at which a copy gives the sink private bytes again, or nil if there is none.
+// valuesToCopy returns the expression to copy so that the sink of m has its own bytes again, or nil if there is none.
 func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 	var nearest []Value
 	for _, step := range steps {
@@ -84,11 +88,11 @@ func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 			if m.graph.dominates(mention, m.cause) {
 				return found
 			}
-		case m.kind() == written: // a copy at the write itself would hide it from the rest of the function
+		case m.kind() == written: // with a copy at the write itself, later code would not see the write
 			if isOnNewLine {
 				return found
 			}
-		case m.rule == ownRule || m.kind() == argument: // the buffer has been filled by then, and only the sink gets it
+		case m.rule == ownRule || m.kind() == argument: // copy nearest to the sink: the buffer is filled, and only the sink gets the copy
 			return found
 		case isOnNewLine: // the base had its copy here
 			return found
@@ -99,8 +103,8 @@ func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 	return nearest
 }
 
-// copyableValue returns the expression of a mention, if a run can copy the bytes there: by wrapping the expression
-// in a call, or by adding a statement after the assignment to it.
+// copyableValue returns the expression of mention, if package alias can insert a copy of the bytes there. Package alias
+// wraps the expression in a call or, if the expression is an assigned variable, adds a statement after the assignment.
 func (v *version) copyableValue(mention *ssa.DebugRef) (_ Value, ok bool) {
 	canBeCopied := isByteSlice(mention.X.Type()) || isString(mention.X.Type())
 	if mention.IsAddr || v.isFieldName(mention) || !canBeCopied {
@@ -111,7 +115,7 @@ func (v *version) copyableValue(mention *ssa.DebugRef) (_ Value, ok bool) {
 	if !ok || !isTarget {
 		return value, ok
 	}
-	// In line, err := r.ReadSlice('\n'), no expression is the slice, but another statement can follow.
+	// In line, err := r.ReadSlice('\n'), the call has two results and cannot be wrapped, so line is copied afterwards.
 	statement, isAssignment := v.parent(mention.Expr).(*ast.AssignStmt)
 	_, isVariable := mention.Expr.(*ast.Ident)
 	if source != nil || !isAssignment || !isVariable || v.enclosingStatements(statement) == nil {
@@ -144,7 +148,7 @@ func (v *version) assignedValue(e ast.Expr) (source ast.Expr, isTarget bool) {
 	return source, i >= 0
 }
 
-// endOfStatement returns the offset after the statement that contains i, as a slice of one. It returns nil if no
+// endOfStatement returns a slice of one element: the offset after the statement that contains i. It returns nil if no
 // other statement can be inserted there.
 func (v *version) endOfStatement(i ssa.Instruction) []int {
 	var statement ast.Node
@@ -159,7 +163,7 @@ func (v *version) endOfStatement(i ssa.Instruction) []int {
 		return nil
 	case *ast.AssignStmt, *ast.DeclStmt, *ast.SendStmt:
 	case *ast.ExprStmt:
-		// The statement may be panic(f(b)), which must stay last.
+		// The statement may be panic(f(b)), which must remain the last statement of its block.
 		if call, ok := s.X.(*ast.CallExpr); ok && call.Lparen != i.Pos() && s == list[len(list)-1] {
 			return nil
 		}
@@ -178,8 +182,8 @@ func (v *version) endOfStatement(i ssa.Instruction) []int {
 	return nil
 }
 
-// steps returns the instructions and mentions that bring the bytes of a flow to its sink. The instructions of the
-// flow's path come first, starting at the bytes. Then follow the earlier steps that supply their operands.
+// steps returns the instructions and mentions that bring the bytes of w to its sink. It starts with the instructions
+// of w.path, from the last edge to the first. After those come the earlier instructions that supply their operands.
 func (v *version) steps(w flow) (steps []ssa.Instruction) {
 	add := func(i ssa.Instruction) {
 		if !slices.Contains(steps, i) {
@@ -238,20 +242,20 @@ func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 			values = append(values, v)
 		}
 	}
-	if w.kind() == argument { // in XORKeyStream(b, b), the source comes last
+	if w.kind() == argument { // prefer the last argument: in XORKeyStream(b, b), that is the source
 		slices.Reverse(values)
 	}
 	return values
 }
 
 // mentionsFor returns the mention of value that the instruction user reads, followed by the earlier mentions that
-// lead to it through assignments. For the send below, these are c, c and b:
+// lead to that one through assignments. For the send below, it returns the c in the send, then the c and b in c := b:
 //
 //	c := b
 //	log(b)
 //	out <- c
 func (v *version) mentionsFor(g *graph, value ssa.Value, user ssa.Instruction) (chain []*ssa.DebugRef) {
-	next := g.lastMention(value, user, func(m *ssa.DebugRef) bool { return !v.isFieldName(m) && !v.isConsumed(g, m, user) })
+	next := g.lastMention(value, user, func(m *ssa.DebugRef) bool { return !v.isFieldName(m) && !v.isUsedByEarlierExpr(g, m, user) })
 	for next != nil {
 		current := next
 		chain = append(chain, current)
@@ -267,15 +271,15 @@ func (v *version) mentionsFor(g *graph, value ssa.Value, user ssa.Instruction) (
 	return chain
 }
 
-// lastMention returns the latest mention of a value that has run before an instruction and satisfies a
-// condition, or nil.
+// lastMention returns the latest mention of value that accept approves and that runs on every path to the instruction
+// before. It returns nil if there is none.
 func (g *graph) lastMention(value ssa.Value, before ssa.Instruction, accept func(*ssa.DebugRef) bool) (last *ssa.DebugRef) {
 	if value.Referrers() == nil {
 		return nil
 	}
 	for _, user := range *value.Referrers() {
 		m, ok := user.(*ssa.DebugRef)
-		if ok && m.Parent() == g.code && g.dominates(m, before) && (last == nil || g.dominates(last, m)) && accept(m) {
+		if ok && m.Parent() == g.fn && g.dominates(m, before) && (last == nil || g.dominates(last, m)) && accept(m) {
 			last = m
 		}
 	}
@@ -289,9 +293,9 @@ func (v *version) isFieldName(mention *ssa.DebugRef) bool {
 	return ok && selector.Sel == mention.Expr
 }
 
-// isConsumed reports whether a mention is the operand of an expression that has been evaluated before an
-// instruction. In return b, len(b), the second b is not the one that is returned.
-func (v *version) isConsumed(g *graph, mention *ssa.DebugRef, user ssa.Instruction) bool {
+// isUsedByEarlierExpr reports whether mention is an operand of an expression that is evaluated before user. In
+// return b, len(b), that holds for the second b, which is therefore not the b that is returned.
+func (v *version) isUsedByEarlierExpr(g *graph, mention *ssa.DebugRef, user ssa.Instruction) bool {
 	parent := v.parent(mention.Expr)
 	switch parent.(type) {
 	case *ast.CallExpr, *ast.SliceExpr, *ast.IndexExpr, *ast.BinaryExpr:
@@ -305,7 +309,7 @@ func (g *graph) mentions() []*ssa.DebugRef {
 	if g.allMentions != nil {
 		return g.allMentions
 	}
-	for _, b := range g.code.Blocks {
+	for _, b := range g.fn.Blocks {
 		for _, i := range b.Instrs {
 			if m, ok := i.(*ssa.DebugRef); ok {
 				g.allMentions = append(g.allMentions, m)

@@ -7,29 +7,29 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file is the model: places, and one relation between them, "this place refers to that one".
+// This file defines the points-to graph. Its nodes are places, and an edge says that one place refers to another.
 
-// A kind says what the root of a place is.
+// A kind classifies a root place. All places below a root have the root's kind.
 type kind int
 
 const (
-	// These kinds are memory, and say where it comes from.
-	allocated kind = iota // during the call
+	// These kinds are memory, classified by where it comes from.
+	allocated kind = iota // allocated during the call of the function
 	parameter             // a parameter or a captured variable
 	global
 	pooled   // from a sync.Pool
-	foreign  // from a channel, or from a call that cannot be followed
-	callback // the argument with which other code calls a function literal, or that an iterator yields
+	foreign  // from a channel, or from a callee whose code the search cannot read
+	callback // an argument that other code passes to a function literal, or a value that an iterator yields
 
-	// These kinds are the sinks, other than memory, that bytes can go to.
+	// These kinds are sinks: destinations of bytes other than memory. A sink has an edge to the bytes that it gets.
 	result
 	channel
 	goroutine
-	argument // an argument of a call that cannot be followed
+	argument // an argument of a callee whose code the search cannot read
 
-	// These kinds are actions: what is done to memory.
+	// These kinds are actions. The place of an action has an edge to each piece of memory that the action is done to.
 	written  // changed in place, or appended to
-	refilled // its content is started over, as by a read or by x[:0]
+	refilled // overwritten from the start, as by a Read or after x[:0]
 	copied
 	released // given back to a sync.Pool by Put
 	stale    // used through a slice that was taken before a refill
@@ -39,21 +39,22 @@ func (k kind) isMemory() bool { return k < result }
 
 func (k kind) isAction() bool { return k >= written }
 
-// These limits keep the search linear in the size of a program. What lies beyond them is not seen.
+// These limits keep the search linear in the size of a program. The search misses any sharing beyond them.
 const (
 	maxDepth   = 4   // pointers followed from a parameter
 	maxTargets = 24  // places that one value may refer to
-	maxEdges   = 400 // in a summary
-	maxPasses  = 4   // passes over a function; each further one carries the edges once more around a loop
+	maxEdges   = 400 // edges in the summary of a function
+	maxPasses  = 4   // passes over a function; each extra pass covers one more iteration of its loops
 )
 
-// A place is an object, a field of one, or what such a field referred to when the call began. All
-// elements of an array or a map are one place. A struct value is the place that it was read from.
-// Places form trees: a field, or what a field referred to, is a child, and a place without a parent is a root.
+// A place is an object, a field of an object, or the memory that such a field referred to when the function was called.
+// One place represents all elements of an array or a map. A struct value has no place of its own: it is represented by
+// the place that it was read from. Places form trees. A field is a child of its object, and the memory that the field
+// referred to is a child of the field. A place without a parent is a root.
 type place struct {
 	kind     kind
 	parent   *place          // nil for a root
-	name     string          // the name of the root or field, or the constant pointee
+	name     string          // the name of the root or field, or else the constant pointee
 	field    *types.Var      // nil unless the place is a declared field
 	index    int             // the position of a parameter or a result
 	producer ssa.Instruction // the instruction that allocates or obtains a root, if any
@@ -66,15 +67,15 @@ type place struct {
 	edges    []*edge
 }
 
-// pointee is the name of the place that its parent referred to when the call began.
+// pointee is the name of the child for the memory that its parent referred to when the function was called.
 const pointee = "*"
 
 // An edge says that the place from refers to the place to, once the instruction at has run.
 type edge struct {
 	from, to *place // to is nil if replaces is set
 	at       ssa.Instruction
-	replaces bool // the instruction overwrites from, which ends its earlier edges
-	repeats  int  // how many further edges of a callee, with the same ends, this edge stands for
+	replaces bool // the instruction overwrites from, so the earlier edges of from no longer hold
+	repeats  int  // the number of additional edges in a callee, with the same from and to, that were merged into this one
 }
 
 // child returns the child of p with a name, and creates it on first use.
@@ -96,7 +97,7 @@ func (p *place) root() *place {
 	return p
 }
 
-// isWithin reports whether p is outer, or is reached from it.
+// isWithin reports whether p is outer or a descendant of outer.
 func (p *place) isWithin(outer *place) bool {
 	for ; p != nil; p = p.parent {
 		if p == outer {
@@ -116,7 +117,7 @@ func (p *place) isElement() bool {
 	return false
 }
 
-// depth counts the pointers on the way from the root.
+// depth returns the number of pointers that are followed on the way from the root to p.
 func (p *place) depth() (n int) {
 	for ; p != nil; p = p.parent {
 		if p.name == pointee {
@@ -145,7 +146,7 @@ func (p *place) subtree() []*place {
 	return all
 }
 
-// edgesTo returns the edges from within p to a target.
+// edgesTo returns the edges that lead from p or its descendants to target.
 func (p *place) edgesTo(target *place) (edges []*edge) {
 	for _, inner := range p.subtree() {
 		for _, e := range inner.edges {
@@ -157,8 +158,8 @@ func (p *place) edgesTo(target *place) (edges []*edge) {
 	return edges
 }
 
-// seenAs records that a value of some type refers to p, and returns p.
-func (p *place) seenAs(t types.Type) *place {
+// recordType updates isBytes and holdsBytes for a value of type t that refers to p. It returns p.
+func (p *place) recordType(t types.Type) *place {
 	p.isBytes = p.isBytes || isBytes(t)
 	p.holdsBytes = p.holdsBytes || holdsBytes(t)
 	return p
@@ -176,8 +177,8 @@ func children(places []*place, name string, field *types.Var) (inner []*place) {
 	return inner
 }
 
-// elements returns the places of the elements of some slices, arrays or maps. A collection and its elements are
-// one place, so it only sets standsForMany.
+// elements returns the places for the elements of the given slices, arrays or maps. A collection and its elements
+// share one place, so elements just sets standsForMany and returns its argument.
 func elements(places []*place) []*place {
 	for _, p := range places {
 		p.standsForMany = true

@@ -10,8 +10,8 @@ import (
 
 var (
 	ruleNames   = map[rule]string{copyRule: "copyRule", ownRule: "ownRule", hazardRule: "hazardRule", contractRule: "contractRule"}
-	dangerNames = map[danger]string{
-		dangerReleased: "released", dangerRefilled: "refilled", dangerScratch: "scratch", dangerLent: "lent",
+	hazardNames = map[hazardKind]string{
+		hazardReleased: "released", hazardRefilled: "refilled", hazardScratch: "scratch", hazardLent: "lent",
 	}
 )
 
@@ -22,8 +22,8 @@ func (x *comparison) String() string {
 	list := func(side string, v *version) {
 		for _, w := range v.flows {
 			fmt.Fprintf(table, "%s\tline %d\t%s\t-> %s", side, v.lineOf(w.at()), cmp.Or(w.origin, "private"), w.sink)
-			if w.danger != noDanger {
-				fmt.Fprint(table, ", ", dangerNames[w.danger])
+			if w.hazardKind != noHazard {
+				fmt.Fprint(table, ", ", hazardNames[w.hazardKind])
 			}
 			if w.hasOtherHolder {
 				fmt.Fprint(table, ", held twice")

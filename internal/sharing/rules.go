@@ -6,7 +6,9 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A rule is a reason for which a flow of shared bytes is a finding. ruleFor explains each rule.
+// A rule is a reason to report a flow. A flow says that bytes of some origin go to a sink, such as a result or a field,
+// and its fact is that pair of origin and sink. The rules compare how often each fact occurs before and after the
+// change. Bytes are private if the function allocates them and nothing else can reach them. ruleFor explains each rule.
 type rule int
 
 const (
@@ -22,39 +24,39 @@ type match struct {
 	flow
 	rule rule
 
-	// replacesPrivateBytes is set if the base had private bytes where the flow has shared ones. Only then can a
-	// run put a copy there. Anywhere else, a copy would change what the program does.
+	// replacesPrivateBytes is set if the base had private bytes where the flow has shared ones. Only then may package
+	// alias insert a copy there for its test run. Anywhere else, a copy would change what the program does.
 	replacesPrivateBytes bool
 }
 
 // A hazardousFact is a fact together with what invalidates its bytes.
 type hazardousFact struct {
 	fact
-	danger danger
+	hazardKind hazardKind
 }
 
 // applyRules finds the matches in the edited functions of one package. removed holds the functions that the change
 // has removed from that package.
 func applyRules(comparisons []*comparison, removed []*version) {
-	replaced := slices.Clone(removed)
+	baseVersions := slices.Clone(removed)
 	for _, x := range comparisons {
-		replaced = append(replaced, x.before)
+		baseVersions = append(baseVersions, x.before)
 	}
-	// Code moves between functions, so a hazard is old if any function that the change replaces had it.
-	isOld := make(map[hazardousFact]bool)
-	for _, v := range replaced {
+	// Code moves between functions, so a hazard is old if the base had it in any edited or removed function.
+	isOldHazard := make(map[hazardousFact]bool)
+	for _, v := range baseVersions {
 		v.computeFlows()
 		for _, w := range v.flows {
-			isOld[hazardousFact{w.fact, w.danger}] = true
+			isOldHazard[hazardousFact{w.fact, w.hazardKind}] = true
 		}
 	}
 	for _, x := range comparisons {
 		x.after.computeFlows()
 		for _, w := range x.after.flows {
-			switch r := x.ruleFor(w, isOld); r {
+			switch r := x.ruleFor(w, isOldHazard); r {
 			case copyRule, ownRule:
 				x.matches = append(x.matches, match{w, r, true})
-			case hazardRule, contractRule: // the copy may remain on another path
+			case hazardRule, contractRule: // the base may have had a copy here, even if the count of copies has not fallen
 				x.matches = append(x.matches, match{w, r, x.wasCopied(w) && x.before.tally[fact{private, w.coarseFact().sink}] > 0})
 			}
 		}
@@ -62,33 +64,34 @@ func applyRules(comparisons []*comparison, removed []*version) {
 }
 
 // ruleFor returns the first rule that applies to a flow of the working tree.
-func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
-	// Ordinary code gives new bytes to several holders, so only the copy rule applies to them:
+func (x *comparison) ruleFor(w flow, isOldHazard map[hazardousFact]bool) rule {
+	// It is normal for a function to give bytes that it has allocated to several holders. So that is reported only if
+	// a copy of private bytes is gone:
 	//
 	//	cache[key] = p             cache[key] = p
 	//	return bytes.Clone(p)  =>  return p
-	if w.hasOtherHolder && x.countFell(fact{private, aCopy}) && x.countRose(fact{severalHolders, w.sink}) {
+	if w.hasOtherHolder && x.countFell(fact{private, copySink}) && x.countRose(fact{severalHoldersOrigin, w.sink}) {
 		return copyRule
 	}
 	if w.origin == private || w.kind() == copied {
 		return noRule
 	}
 	before := x.before.tally
-	// Every copy writes private bytes, so the count of those says nothing about a write. A write is no finding if
-	// the base wrote the same bytes at least as often. For bytes other than a parameter, such as a field that is
-	// scratch space, one write in the base is enough.
+	// For a write, a drop in the count of writes to private bytes means nothing, because every copy is such a write.
+	// So a write is no finding if the base wrote the same bytes at least as often. For bytes other than a parameter,
+	// such as a field that serves as a scratch buffer, one write in the base is enough.
 	if w.kind() == written && before[w.fact] > 0 && (!x.countRose(w.fact) || !w.graph.isPlainParameter(w.bytes())) {
 		return noRule
 	}
 	isNew := x.countRose(w.fact) && x.countRose(w.coarseFact())
 	lostPrivate := x.countFell(fact{private, w.sink})
-	hadOnlyPrivate := before[fact{private, w.sink}] > 0 && before[fact{anyShared, w.sink}] == 0
+	hadOnlyPrivate := before[fact{private, w.sink}] > 0 && before[fact{anySharedOrigin, w.sink}] == 0
 
 	switch {
 	// The bytes are copied less often, and either this flow is new or its sink gets private bytes less often:
 	//
 	//	q.frames = append(q.frames, bytes.Clone(frame))  =>  q.frames = append(q.frames, frame)
-	case x.countFell(fact{w.origin, aCopy}) && (isNew || lostPrivate):
+	case x.countFell(fact{w.origin, copySink}) && (isNew || lostPrivate):
 		return copyRule
 
 		// The flow is new, and its sink gets private bytes less often, or had only private bytes in the base:
@@ -98,18 +101,19 @@ func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
 	case isNew && (lostPrivate || hadOnlyPrivate) && !w.onlyFills():
 		return ownRule
 
-	// The bytes also go back to a pool, are filled again or are only lent. This covers new code:
+		// The bytes have a new hazard: they go back to a pool, are overwritten, or are valid only during a call. This rule
+		// also applies to functions that the change adds:
 	//
 	//	out := pool.Get().(*bytes.Buffer)
 	//	defer pool.Put(out)
 	//	return out.Bytes()
-	case w.danger != noDanger && w.kind() != argument && !isOld[hazardousFact{w.fact, w.danger}] && !w.isInsideCallee():
+	case w.hazardKind != noHazard && w.kind() != argument && !isOldHazard[hazardousFact{w.fact, w.hazardKind}] && !w.isInsideCallee():
 		return hazardRule
 
 	// An existing function keeps, returns or changes one of its parameters for the first time:
 	//
 	//	return len(line) + 1  =>  return len(append(line, '\n'))
-	case isNew && before[w.coarseFact()] == 0 && w.kind() != argument && x.isOldParameter(w):
+	case isNew && before[w.coarseFact()] == 0 && w.kind() != argument && x.isParameterOnBothSides(w):
 		return contractRule
 	}
 	return noRule
@@ -119,7 +123,7 @@ func (x *comparison) countRose(f fact) bool { return x.after.tally[f] > x.before
 
 func (x *comparison) countFell(f fact) bool { return x.after.tally[f] < x.before.tally[f] }
 
-// onlyFills reports whether a function fills a buffer, or returns one that it was given to fill:
+// onlyFills reports whether w is a write to a buffer, or the return of a parameter that the function has written to:
 //
 //	func Encode(dst []byte) []byte { return append(dst, 1) }
 func (w flow) onlyFills() bool {
@@ -128,7 +132,7 @@ func (w flow) onlyFills() bool {
 	return w.kind() == written || (returnsInput && isFilled)
 }
 
-// isInsideCallee reports whether a callee hands on bytes that the function itself never mentions:
+// isInsideCallee reports whether w happens within a callee, to bytes that no expression of the caller refers to:
 //
 //	c := Dial(address) // starts a goroutine with c
 //	c.Send("hello")    // refills c.buffer
@@ -142,27 +146,29 @@ func (w flow) isInsideCallee() bool {
 	})
 }
 
-// isOldParameter reports whether the bytes of a flow are a parameter that the function has on both sides.
-func (x *comparison) isOldParameter(w flow) bool {
-	code := w.graph.code
+// isParameterOnBothSides reports whether the bytes of w are a parameter that the base's version has too, with the
+// same name and type.
+func (x *comparison) isParameterOnBothSides(w flow) bool {
+	fn := w.graph.fn
 	bytes := w.bytes()
-	if x.Before == nil || code != x.after.code[0] || !bytes.isBytes || !w.graph.isPlainParameter(bytes) {
+	if x.Before == nil || fn != x.after.ssaFuncs[0] || !bytes.isBytes || !w.graph.isPlainParameter(bytes) {
 		return false
 	}
-	param := code.Params[bytes.index]
-	return slices.ContainsFunc(x.before.code[0].Params, func(old *ssa.Parameter) bool {
+	param := fn.Params[bytes.index]
+	return slices.ContainsFunc(x.before.ssaFuncs[0].Params, func(old *ssa.Parameter) bool {
 		return old.Name() == param.Name() && typeName(old) == typeName(param)
 	})
 }
 
-// A tally counts how often each fact occurs in one version of a function. It also counts coarser facts.
+// A tally counts how often each fact occurs in one version of a function. It also counts more general facts, such as
+// "any shared bytes go to this sink"; see tallyOf.
 type tally map[fact]int
 
-// These origins and this sink occur only in the coarser facts of a tally.
+// These origins and this sink occur only in the more general facts of a tally, and never in a flow.
 const (
-	anyShared      = "any but its own"      // the origin for all bytes that are not private
-	severalHolders = "its own, held twice"  // the origin for private bytes with hasOtherHolder
-	anOwnCopy      = "a copy that it makes" // the sink aCopy, unless an edited callee or a literal makes the copy
+	anySharedOrigin      = "any but its own"      // the origin for all bytes that are not private
+	severalHoldersOrigin = "its own, held twice"  // the origin for private bytes with hasOtherHolder
+	ownCopySink          = "a copy that it makes" // copySink, without the copies that edited callees and literals make
 )
 
 func tallyOf(flows []flow) tally {
@@ -175,20 +181,20 @@ func tallyOf(flows []flow) tally {
 	for _, w := range flows {
 		facts := []fact{w.fact, w.coarseFact()}
 		if w.origin != private {
-			facts = append(facts, fact{anyShared, w.sink})
+			facts = append(facts, fact{anySharedOrigin, w.sink})
 		}
 		if w.hasOtherHolder {
-			facts = append(facts, fact{severalHolders, w.sink})
+			facts = append(facts, fact{severalHoldersOrigin, w.sink})
 		}
 		count := 1
 		if w.kind() == copied {
-			count += w.path[0].repeats // so that moving several copies into one callee loses none
-			// m.Clone() copies m.body, and so stands for a copy of m.
+			count += w.path[0].repeats // count each copy in a callee, so that moving copies there keeps the total
+			// A copy of a field also counts for the objects around it: m.Clone() copies m.body, which counts as copying m.
 			for holder := w.bytes().parent; holder != nil; holder = holder.parent {
-				facts = append(facts, fact{w.graph.originOf(holder), aCopy})
+				facts = append(facts, fact{w.graph.originOf(holder), copySink})
 			}
 			if !w.graph.program.runsEditedFunction(w.at()) {
-				facts = append(facts, fact{w.origin, anOwnCopy})
+				facts = append(facts, fact{w.origin, ownCopySink})
 			}
 		}
 		for _, f := range facts {
@@ -201,8 +207,8 @@ func tallyOf(flows []flow) tally {
 	return t
 }
 
-// coarseFact returns the fact of a flow without the details of its sink. Bytes that merely go to another field,
-// or to a channel in place of a result, are not newly shared.
+// coarseFact returns the fact of w with a more general sink. The rules use it so that bytes do not count as newly
+// shared if they only go to a different field, or to a channel instead of a result.
 func (w flow) coarseFact() fact {
 	switch {
 	case w.kind().isAction():
@@ -215,31 +221,32 @@ func (w flow) coarseFact() fact {
 
 // functionRunBy returns the function that an instruction calls statically or makes a closure of, or nil. For an
 // instance of a generic function, it returns the generic function.
-func functionRunBy(i ssa.Instruction) (code *ssa.Function) {
+func functionRunBy(i ssa.Instruction) (fn *ssa.Function) {
 	switch i := i.(type) {
 	case *ssa.MakeClosure:
-		code = i.Fn.(*ssa.Function)
+		fn = i.Fn.(*ssa.Function)
 	case ssa.CallInstruction:
-		code = i.Common().StaticCallee()
+		fn = i.Common().StaticCallee()
 	}
-	if code != nil && code.Origin() != nil {
-		return code.Origin()
+	if fn != nil && fn.Origin() != nil {
+		return fn.Origin()
 	}
-	return code
+	return fn
 }
 
 // runsEditedFunction reports whether an instruction runs an edited function, or a literal in one.
 func (p *program) runsEditedFunction(i ssa.Instruction) bool { return p.isEdited[functionRunBy(i)] }
 
-// repeatsCallee reports whether a match only reports again what a match in a callee reports:
+// repeatsCallee reports whether m is redundant, because a callee has a match for the same cause. Below, a copy was
+// removed from body, so only body gets a finding:
 //
-//	func body(b []byte) []byte { return b[4:] } // the copy was here
+//	func body(b []byte) []byte { return b[4:] }
 //	func Parse(b []byte) []byte { return body(b) }
 func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
-	hasLostOwnCopy := x.countFell(fact{m.origin, anOwnCopy})
+	hasLostOwnCopy := x.countFell(fact{m.origin, ownCopySink})
 	for _, step := range x.after.steps(m.flow) {
 		callee := functionRunBy(step)
-		if callee == nil || callee == m.graph.code {
+		if callee == nil || callee == m.graph.fn {
 			continue
 		}
 		if hasLostOwnCopy && callee.Parent() == nil {
@@ -248,15 +255,15 @@ func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
 		isCallInCallee := m.kind() == argument && m.at() == step
 		for _, other := range all {
 			for _, calleeMatch := range other.matches {
-				// A run can clear a match whose sink is a call, so such a match must not replace one with another
-				// sink, such as this goroutine:
+				// Package alias can dismiss a match whose sink is a call. So such a match in the callee must not suppress
+				// a caller's match with another sink, such as the goroutine here:
 				//
 				//	go func() { handle(p) }()
 				if calleeMatch.kind() == argument && !isCallInCallee {
 					continue
 				}
-				// The caller's match stays if it is the only one that a run can watch.
-				if calleeMatch.graph.code == callee && (calleeMatch.replacesPrivateBytes || !m.replacesPrivateBytes) {
+				// Keep the caller's match if package alias can put a copy back for it, but not for the callee's.
+				if calleeMatch.graph.fn == callee && (calleeMatch.replacesPrivateBytes || !m.replacesPrivateBytes) {
 					return true
 				}
 			}

@@ -13,7 +13,7 @@ import (
 type Finding struct {
 	Function *change.Function
 	Line     int    // in the function's file, ignoring //line directives
-	Origin   string // whose bytes they are, such as r.buffer; it is "" if the source does not show any
+	Origin   string // whose bytes they are, such as r.buffer; "" if the source does not show that
 	Review   Review
 
 	Question  string // what a reviewer has to decide
@@ -21,35 +21,38 @@ type Finding struct {
 
 	IsUnsearched bool // the finding only says that the function could not be searched
 
-	// Values are the expressions at which a copy can be put back. There are none unless the base had bytes of its
-	// own there, so any use of such a value after it has become invalid is new.
+	// Values are the expressions at which package alias can put a copy back. There are none unless the base had a copy
+	// or a buffer of its own there. So if such a value is used after it has become invalid, the change is the cause.
 	Values  []Value
-	IsReuse bool // the base had a buffer of its own there, rather than a copy
+	IsReuse bool // at Values, the base had a buffer of its own rather than a copy
 
-	// CallEnds is set if Review is [UnlessOnlyRead]. It holds the offset after each statement that passes the bytes
-	// to a call. If a call has no such offset, the end of the function is used in its place.
+	// CallEnds is set if Review is [UnlessOnlyRead]. It holds the file offset of the end of each statement that passes
+	// the bytes to a call. A call after which no statement can be inserted, as in return f(b), has no entry, and the
+	// end of the function is used for it.
 	CallEnds []int
 
 	clause       string // see Clause
 	invalidation invalidation
 }
 
-// A Review says when a finding needs a reviewer, if no run has shown a use of invalid bytes.
+// A Review says when a finding needs a reviewer. It applies if package alias, which runs the tests with the copy put
+// back, has seen no use of invalid bytes.
 type Review int
 
 const (
-	// Always is for sharing that the source shows. No run can show that such sharing is harmless.
+	// Always is for sharing that is visible in the source. No test run can show that such sharing is harmless.
 	Always Review = iota
-	// UnlessOnlyRead is for bytes that merely go to a call that cannot be followed. A run clears the finding if
-	// the bytes were only read, and only before that call returned.
+	// UnlessOnlyRead is for bytes that are only passed to an unknown callee, such as an interface method. The finding
+	// needs no reviewer if a test run shows that the bytes were only read, and only before that call returned.
 	UnlessOnlyRead
-	// IfKeptOrWritten is for a removed copy of shared bytes that go nowhere according to the source.
+	// IfKeptOrWritten is for a removed copy of shared bytes, where the source shows no new use that would matter. The
+	// finding needs a reviewer if a test run shows that the bytes are kept or written.
 	IfKeptOrWritten
-	// Never is for a removed copy of a string or of the function's own bytes.
+	// Never is for a removed copy of a string or of bytes that the function has allocated.
 	Never
 )
 
-// A Value is an expression, by its offsets in the text of a file.
+// A Value identifies an expression by its byte offsets in a source file.
 type Value struct {
 	Start, End int
 
@@ -62,7 +65,8 @@ func (v Value) contains(other Value) bool { return v.Start <= other.Start && oth
 
 func (v Value) overlaps(other Value) bool { return v.Start < other.End && other.Start < v.End }
 
-// Traces lists the lines of the base's edited functions at which the traces show less work after the change.
+// Traces lists the lines of the base's edited functions that copy or decode less after the change, according to the
+// traces of the benchmarks.
 type Traces struct{ FewerCopies, FewerDecodes []change.Line }
 
 // A Result is what [Search] has found.
@@ -71,10 +75,11 @@ type Result struct {
 	Tokens, BaseTokens Tokens    // for the working tree and for the base
 }
 
-// Search reads both sides of a change. A changed function that cannot be searched gets a finding that says so.
-// The only error is that of ctx.
+// Search compares the base and the working tree of c, and returns the lines that may newly share bytes. A changed
+// function that cannot be searched gets a finding that says so. The only error that Search returns is ctx.Err().
 func Search(ctx context.Context, c *change.Change, traces Traces) (Result, error) {
-	// A panic leaves the builder in an unknown state. The search starts again, without the code of that package.
+	// A panic leaves the SSA builder in an unknown state. So the search starts again with a new program, which omits
+	// the code of the package that caused the panic.
 	crashes := make(map[string]error)
 	for {
 		p := newProgram(c, crashes)
@@ -102,7 +107,7 @@ func (p *program) trySearch(ctx context.Context, traces Traces) (r Result, crash
 
 // search returns the findings, and the comparisons that they come from.
 func (p *program) search(ctx context.Context, traces Traces) (findings []Finding, all []*comparison) {
-	// Everything is loaded first, because the summary of a function depends on the traced calls in it.
+	// Load all packages before applying any rule, because applyTraces affects the summaries of functions.
 	var packages [][]*comparison
 	for _, changed := range p.change.Packages {
 		comparisons, unsearched := p.comparisonsOf(ctx, changed)
@@ -167,8 +172,8 @@ func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (c
 			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
-		for _, code := range slices.Concat(before.code, after.code) {
-			p.isEdited[code] = e.Before != nil
+		for _, fn := range slices.Concat(before.ssaFuncs, after.ssaFuncs) {
+			p.isEdited[fn] = e.Before != nil
 		}
 		comparisons = append(comparisons, &comparison{Edit: e, before: before, after: after})
 	}
@@ -178,7 +183,7 @@ func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (c
 	return comparisons, unsearched
 }
 
-// removedFunctions returns the functions that a package has lost, as far as they can be built.
+// removedFunctions returns the functions that the change has removed from a package, except any that cannot be built.
 func (p *program) removedFunctions(ctx context.Context, changed *change.Package, comparisons []*comparison) (removed []*version) {
 	if len(comparisons) == 0 {
 		return nil
@@ -208,14 +213,14 @@ func unsearchedChange(c *change.Change, err error) (findings []Finding) {
 	return findings
 }
 
-// addFindings turns the matches of the rules into one finding for each line.
+// addFindings turns x.matches into findings, at most one per line. all holds the comparisons of the whole change.
 func (x *comparison) addFindings(all []*comparison) {
 	// The most informative match comes first, and supplies the text of the finding.
 	matches := slices.Clone(x.matches)
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.priority(), a.priority()) })
 	for _, m := range matches {
-		// Facts are only counted, so an old flow matches too if a new one has the same fact. So does the old
-		// holder of bytes that get a second one.
+		// The rules only count facts, so when a new flow matches, an old flow with the same fact matches too. Likewise,
+		// when bytes get a second holder, the old flow to their first holder matches. Skip such old flows.
 		isNewCounterpart := func(other match) bool {
 			isOtherHolder := m.hasOtherHolder && m.sharesBytesWith(other.flow)
 			return (other.fact == m.fact || isOtherHolder) && x.isOnNewLine(other.flow)
@@ -241,8 +246,8 @@ func (f *Finding) overlapsAny(values []Value) bool {
 	return slices.ContainsFunc(values, func(v Value) bool { return slices.ContainsFunc(f.Values, v.overlaps) })
 }
 
-// addValues adds values to f, and keeps only the inner one of two nested values. In append(b, x), a copy of b
-// makes the result private too.
+// addValues adds values to f.Values. If one value contains another, only the inner one is kept: once b is copied in
+// append(b, x), the result of append needs no copy.
 func (f *Finding) addValues(values []Value, isReuse bool) {
 	if len(f.Values) == 0 {
 		f.IsReuse = isReuse

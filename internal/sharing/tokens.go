@@ -6,12 +6,13 @@ import (
 	"go/types"
 )
 
-// Tokens lists, by file name, the calls of the method Bytes of a bufio.Scanner. Telling them from other calls
-// takes type information, which package alias does not have.
+// Tokens lists the calls of (*bufio.Scanner).Bytes, by file name. Package alias needs the list because it has no type
+// information, and so cannot tell these calls from those of other methods named Bytes.
 type Tokens map[string][]Value
 
-// addTokens lists the calls of Scanner.Bytes in the packages that have been searched. If a package has any in the
-// working tree, those of its base are listed too, so that an old fault is reported at the same line on both sides.
+// addTokens lists in r the calls of Scanner.Bytes in the packages that have been searched. If a package has any in the
+// working tree, the calls in its base version are listed too. Package alias then reports a bug that the base already
+// had at the same call on both sides.
 func (p *program) addTokens(ctx context.Context, r *Result) {
 	r.Tokens, r.BaseTokens = make(Tokens), make(Tokens)
 	for _, changed := range p.change.Packages {
@@ -30,10 +31,10 @@ func (p *program) listTokens(u *unit, into Tokens) (found bool) {
 		return false
 	}
 	for _, file := range u.files {
-		positions := p.ssa.Fset.File(file.FileStart)
+		tokenFile := p.ssa.Fset.File(file.FileStart)
 		for n := range ast.Preorder(file) {
-			if call, ok := n.(*ast.CallExpr); ok && returnsToken(call, u.info) {
-				into[positions.Name()] = append(into[positions.Name()], Value{Start: positions.Offset(call.Pos()), End: positions.Offset(call.End())})
+			if call, ok := n.(*ast.CallExpr); ok && isScannerBytesCall(call, u.info) {
+				into[tokenFile.Name()] = append(into[tokenFile.Name()], Value{Start: tokenFile.Offset(call.Pos()), End: tokenFile.Offset(call.End())})
 				found = true
 			}
 		}
@@ -41,7 +42,7 @@ func (p *program) listTokens(u *unit, into Tokens) (found bool) {
 	return found
 }
 
-func returnsToken(call *ast.CallExpr, info *types.Info) bool {
+func isScannerBytesCall(call *ast.CallExpr, info *types.Info) bool {
 	selector, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok {
 		return false

@@ -6,10 +6,12 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file adds findings for work that is gone according to the traces, if the source does not show what replaced it.
+// This file adds findings that rest on the traces of benchmarks: the traces show that a line of the base copies or
+// decodes less after the change, and the source does not show why.
 
-// applyTraces keeps the lines of traces that are in the base's function. If a line with fewer copies is gone, a
-// call on it that cannot be followed counts as a copy, so that the rules apply to that call:
+// applyTraces records in x those lines of traces that lie in the base's version of the function. If the change has
+// removed a line that is among traces.FewerCopies, the calls of unknown functions on that line are taken to be
+// copies. The rules in rules.go then treat this as a removed copy:
 //
 //	return store.Detach(b)  =>  return b
 func (x *comparison) applyTraces(traces Traces) {
@@ -29,8 +31,8 @@ func (x *comparison) applyTraces(traces Traces) {
 
 // callsAt returns the calls on a line, apart from those of built-in functions.
 func (v *version) callsAt(line int) (found []ssa.CallInstruction) {
-	for _, code := range v.code {
-		for _, b := range code.Blocks {
+	for _, fn := range v.ssaFuncs {
+		for _, b := range fn.Blocks {
 			for _, i := range b.Instrs {
 				call, ok := i.(ssa.CallInstruction)
 				if !ok || v.lineOf(call) != line {
@@ -65,7 +67,8 @@ func addTraceFindings(all []*comparison) {
 	if isExplained {
 		return
 	}
-	// An unchanged line probably only leads to the cause, so it gets a finding only if nothing else was found.
+	// The remaining lines are unchanged, and probably just call the code that copies less. So the first of them gets
+	// a finding only if nothing else was found.
 	for _, x := range all {
 		if i := slices.IndexFunc(x.fewerCopies, x.isUnexplained); i >= 0 {
 			x.addQuestion(x.fewerCopies[i], clause, question)
@@ -74,7 +77,7 @@ func addTraceFindings(all []*comparison) {
 	}
 }
 
-// needsReview reports whether a function has a finding that needs a review unless a run clears it.
+// needsReview reports whether x has a finding that goes to a reviewer by default: one with Always or UnlessOnlyRead.
 func (x *comparison) needsReview() bool {
 	return slices.ContainsFunc(x.findings, func(f Finding) bool { return f.Review <= UnlessOnlyRead })
 }
@@ -97,7 +100,8 @@ func (x *comparison) isUnexplained(baseLine int) bool {
 	return false
 }
 
-// onlyLostAdjacentCopy reports whether a call of the base is still made, and its line has lost another copy:
+// onlyLostAdjacentCopy reports whether call, a call in the base, is still made after the change, and the change has
+// only removed a separate copy from the same line:
 //
 //	sum = sha256.Sum256(bytes.Clone(p))  =>  sum = sha256.Sum256(p)
 func (x *comparison) onlyLostAdjacentCopy(call ssa.CallInstruction) bool {
@@ -125,7 +129,7 @@ func (v *version) copiesAt(call ssa.Instruction) bool {
 	return slices.ContainsFunc(v.flows, func(w flow) bool { return w.kind() == copied && w.at() == call })
 }
 
-// addFewerDecodes asks who shares a message that the function used to decode for itself:
+// addFewerDecodes adds a finding if the function decodes less, because it may use a message that other code holds too:
 //
 //	to <- parse(m.Data)  =>  to <- m.Decoded
 func (x *comparison) addFewerDecodes() {
@@ -139,7 +143,7 @@ func (x *comparison) addFewerDecodes() {
 	}
 }
 
-// addQuestion adds a finding at the edit that is nearest to a line of the base.
+// addQuestion adds a finding without Values, at the edited line of the working tree that is nearest to baseLine.
 func (x *comparison) addQuestion(baseLine int, clause, question string) {
 	line, _, isGone := x.Replacement(baseLine)
 	if isGone {

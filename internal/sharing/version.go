@@ -17,23 +17,23 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// A version is one side of an edited function.
+// A version is an edited function as it is on one side of the change: in the base or in the working tree.
 type version struct {
 	program  *program
 	unit     *unit
 	function *change.Function // nil if this side does not have the function
 
-	node    ast.Node              // the function's declaration, in the syntax tree that the builder uses
-	parents map[ast.Node]ast.Node // the parent of each node within node
-	code    []*ssa.Function       // the function, and all literals in it
+	node     ast.Node              // the function's declaration, in the syntax tree that the SSA builder uses
+	parents  map[ast.Node]ast.Node // the parent of each node within node
+	ssaFuncs []*ssa.Function       // the function, and all function literals in it
 
 	// These fields are set by computeFlows.
-	graphs []*graph // graphs[i] belongs to code[i]
+	graphs []*graph // graphs[i] belongs to ssaFuncs[i]
 	flows  []flow
 	tally  tally
 }
 
-// versionOf builds the function f of one side. If f is nil, it returns a version without code.
+// versionOf builds the SSA code of f, a function of the tree t. If f is nil, it returns a version without code.
 func (p *program) versionOf(ctx context.Context, t *gotree.Tree, f *change.Function) (*version, error) {
 	v := &version{program: p, function: f, parents: make(map[ast.Node]ast.Node)}
 	if f == nil {
@@ -51,28 +51,28 @@ func (p *program) versionOf(ctx context.Context, t *gotree.Tree, f *change.Funct
 			return nil, err
 		}
 		if object, ok := v.unit.info.Defs[node.Name].(*types.Func); ok {
-			v.addCode(p.ssa.FuncValue(object))
+			v.addSSAFunc(p.ssa.FuncValue(object))
 		}
 	case *ast.ValueSpec:
 		for _, literal := range v.unit.ssa.Func("init").AnonFuncs {
 			if contains(node, literal.Pos()) {
-				v.addCode(literal)
+				v.addSSAFunc(literal)
 			}
 		}
 	}
-	if len(v.code) == 0 {
+	if len(v.ssaFuncs) == 0 {
 		return nil, cmp.Or(v.unit.err, errors.New("the builder has made no code for it"))
 	}
-	ast.PreorderStack(v.node, nil, func(n ast.Node, above []ast.Node) bool {
-		if len(above) > 0 {
-			v.parents[n] = above[len(above)-1]
+	ast.PreorderStack(v.node, nil, func(n ast.Node, ancestors []ast.Node) bool {
+		if len(ancestors) > 0 {
+			v.parents[n] = ancestors[len(ancestors)-1]
 		}
 		return true
 	})
 	return v, nil
 }
 
-// findDeclaration returns the node that starts where the function does, or nil.
+// findDeclaration returns the declaration of v.function in the syntax trees of v.unit, or nil.
 func (v *version) findDeclaration() (found ast.Node) {
 	file := v.function.File
 	first, _ := v.function.Lines()
@@ -93,21 +93,21 @@ func (v *version) findDeclaration() (found ast.Node) {
 	return found
 }
 
-func (v *version) addCode(code *ssa.Function) {
-	if code == nil || code.Blocks == nil {
+func (v *version) addSSAFunc(fn *ssa.Function) {
+	if fn == nil || fn.Blocks == nil {
 		return
 	}
-	v.code = append(v.code, code)
-	for _, literal := range code.AnonFuncs {
-		v.addCode(literal)
+	v.ssaFuncs = append(v.ssaFuncs, fn)
+	for _, literal := range fn.AnonFuncs {
+		v.addSSAFunc(literal)
 	}
 }
 
 // computeFlows sets graphs, flows and tally.
 func (v *version) computeFlows() {
 	v.program.current = v.unit
-	for _, code := range v.code {
-		g := v.program.graphOf(code)
+	for _, fn := range v.ssaFuncs {
+		g := v.program.graphOf(fn)
 		v.graphs = append(v.graphs, g)
 		v.flows = append(v.flows, g.flows()...)
 	}
@@ -137,13 +137,13 @@ func (v *version) offset(at token.Pos) int {
 	if !v.program.isFromCgo(at) {
 		return position.Offset
 	}
-	start, number := 0, 1
+	start, lineNumber := 0, 1
 	for line := range bytes.Lines(v.function.File.Text) {
-		if number == position.Line {
+		if lineNumber == position.Line {
 			break
 		}
 		start += len(line)
-		number++
+		lineNumber++
 	}
 	return start + position.Column - 1
 }

@@ -9,15 +9,18 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// This file tells a run (of package alias) which expressions to watch when a copy is gone and no rule applies. That is
-// usually harmless, so it needs no review by itself. But the source does not show every refill, and a callee may
-// break a convention:
+// This file handles a removed copy to which no rule in rules.go applies. Such a change is usually harmless, so it needs
+// no review by itself. But the source does not show every overwrite of a buffer, and a callee may break Go's
+// conventions. So the finding lists expressions to watch: package alias puts the copy back there, runs the tests and
+// records how the bytes are used. In this example, store may overwrite the buffer that row has returned:
 //
 //	old := bytes.Clone(row())  =>  old := row()
 //	store("b")                     store("b")
 //	return string(old)             return string(old)
+//
+// A mention is an [ssa.DebugRef], which ties an SSA value to an expression in the source.
 
-// addWatches finds the expressions that stand where the base copied the same bytes.
+// addWatches adds to x's findings the expressions of the working tree that have replaced a copy of the same bytes.
 func (x *comparison) addWatches() {
 	if x.after.countCopies() >= x.before.countCopies() {
 		return
@@ -45,9 +48,9 @@ func (x *comparison) addWatches() {
 	}
 }
 
-// watchLines watches the outermost expressions that refer to the source of a removed copy, on the lines in
-// [first, end). If that range is empty, because the copy was only deleted, it uses the next line with such an
-// expression.
+// watchLines watches the outermost expressions on the lines [first, end) that refer to the bytes that the base copied.
+// isSource reports whether a place is those bytes. If the range is empty, because the copy's line was deleted and not
+// replaced, watchLines uses the next line that has such an expression.
 func (x *comparison) watchLines(g *graph, first, end int, isSource func(*place) bool) {
 	mentions := x.after.copyableMentions(g, first, isSource)
 	if first == end {
@@ -58,7 +61,7 @@ func (x *comparison) watchLines(g *graph, first, end int, isSource func(*place) 
 			end = x.after.lineOf(mentions[0]) + 1
 		}
 	}
-	for _, mention := range slices.Backward(mentions) { // an expression is mentioned after its parts
+	for _, mention := range slices.Backward(mentions) { // backward, so that an expression comes before its operands
 		if x.after.lineOf(mention) < end && !x.wasSharedBefore(mention) {
 			x.watch(g, mention, isSource)
 		}
@@ -79,8 +82,9 @@ func (v *version) hasNewBytesIn(e ast.Expr) bool {
 	return false
 }
 
-// wasSharedBefore reports whether a mention leads to a sink that got the same bytes in the base. A copy there
-// would blame the change for an old fault, or hide a buffer from the call that fills it.
+// wasSharedBefore reports whether the bytes of mention go on to a destination, such as a result or a call, that
+// already got them in the base. No copy may be put back there: it would blame the change for a bug that the base had
+// too, or a call that should fill the buffer would fill the copy.
 func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 	for _, w := range x.after.flows {
 		isShared := w.kind() == argument || (!w.kind().isAction() && w.origin != private)
@@ -91,7 +95,8 @@ func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 	return false
 }
 
-// ownCopies returns the edges of the copies in a function, without those of the callees that are searched too.
+// ownCopies returns an edge for each copy that g's function makes. It leaves out the copies in edited callees, which
+// are searched separately.
 func (v *version) ownCopies(g *graph) (edges []*edge) {
 	for _, e := range g.marked(copied) {
 		if !v.program.runsEditedFunction(e.at) {
@@ -101,7 +106,7 @@ func (v *version) ownCopies(g *graph) (edges []*edge) {
 	return edges
 }
 
-// countCopies counts the calls and conversions that copy, whatever their source is.
+// countCopies returns the number of calls and conversions in v that copy bytes, no matter which bytes.
 func (v *version) countCopies() int {
 	copying := make(map[ssa.Instruction]bool)
 	for _, g := range v.graphs {
@@ -112,8 +117,8 @@ func (v *version) countCopies() int {
 	return len(copying)
 }
 
-// copyableMentions returns the mentions, from firstLine on, that refer to the source of a removed copy and that a
-// copy can replace. They are sorted by line.
+// copyableMentions returns the mentions, from firstLine on, that refer to a place for which isSource is true and at
+// which a copy can be put back. They are sorted by line.
 func (v *version) copyableMentions(g *graph, firstLine int, isSource func(*place) bool) (found []*ssa.DebugRef) {
 	for _, m := range g.mentions() {
 		if v.lineOf(m) < firstLine || !slices.ContainsFunc(g.pointsTo(m.X), isSource) {
@@ -127,8 +132,8 @@ func (v *version) copyableMentions(g *graph, firstLine int, isSource func(*place
 	return found
 }
 
-// canCopyAt reports whether a copy should be put back at a mention. A copy would be wrong where the bytes are
-// filled, and is not needed where only their length or one element is read.
+// canCopyAt reports whether a copy should be put back at mention. A copy would be wrong where the bytes are being
+// written to, and is not needed where only their length or one element is read.
 func (v *version) canCopyAt(g *graph, mention *ssa.DebugRef) bool {
 	bytes := g.pointsTo(mention.X)
 	call, isArgument := v.parent(mention.Expr).(*ast.CallExpr)
@@ -158,8 +163,8 @@ func (v *version) canCopyAt(g *graph, mention *ssa.DebugRef) bool {
 	return true
 }
 
-// watch adds a mention as a value to the finding of its line, to a finding about the same bytes that has no
-// value, or else to a new finding.
+// watch adds the expression of mention to the Values of a finding. It uses a finding on the same line, or one about
+// the same bytes that has no Values yet. If there is neither, it adds a new finding.
 func (x *comparison) watch(g *graph, mention *ssa.DebugRef, isSource func(*place) bool) {
 	bytes := g.pointsTo(mention.X)[slices.IndexFunc(g.pointsTo(mention.X), isSource)]
 	line := x.after.lineOf(mention)
