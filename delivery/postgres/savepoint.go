@@ -65,7 +65,8 @@ func (s *savepointTx) takeSetupSQL() []string {
 		return nil
 	}
 	last := s.outer.lastSavepoint
-	if s.name = "delivery_a"; last == s.name {
+	s.name = "delivery_a"
+	if last == s.name {
 		s.name = "delivery_b"
 	}
 	s.outer.lastSavepoint = s.name

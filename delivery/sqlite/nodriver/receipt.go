@@ -43,7 +43,8 @@ func (d *Database) readReceipt(
 	err = d.queryRows(ctx, tx, findReceiptSQL, []any{queue, identity[:], []byte(tenant)},
 		[]any{&r.ID, &at, &fingerprint, &r.reserved, &r.hasChosenKey, &r.State},
 		func() { copy(r.fingerprint[:], fingerprint) })
-	r.At, r.Answer = time.UnixMilli(at), delivery.Duplicate
+	r.At = time.UnixMilli(at)
+	r.Answer = delivery.Duplicate
 	return r, err
 }
 

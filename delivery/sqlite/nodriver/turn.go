@@ -144,7 +144,8 @@ func (d *Database) yieldLock(ctx context.Context, pause time.Duration) error {
 		if after == before {
 			break
 		}
-		before, pause = after, busyRetryDelay(2*maxBurstDuration)
+		before = after
+		pause = busyRetryDelay(2 * maxBurstDuration)
 	}
 	return nil
 }
