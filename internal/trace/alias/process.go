@@ -150,7 +150,8 @@ func (p process) repeatJob() job {
 	j := p.job
 	j.names = namesWith(p.cases, gotree.Running, gotree.Passed, gotree.Failed, gotree.Skipped, gotree.Paused)
 	if len(p.casesAtFull) > 0 {
-		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped), namesWith(p.casesAtFull, gotree.Running, gotree.Skipped))
+		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped),
+			namesWith(p.casesAtFull, gotree.Running, gotree.Skipped))
 		j.names = lists.Except(j.names, crowdedOut)
 	}
 	return j

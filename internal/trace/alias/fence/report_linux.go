@@ -56,7 +56,8 @@ func report(e event, l *loan, u *use) {
 		addText("", '\t')
 	}
 	reportBuf[reportLen-1] = '\n'
-	_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE, uintptr(reportFD), uintptr(unsafe.Pointer(&reportBuf)), uintptr(reportLen))
+	_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE,
+		uintptr(reportFD), uintptr(unsafe.Pointer(&reportBuf)), uintptr(reportLen))
 }
 
 // isNewReport records the hash of a report, and reports whether reportedHashes lacked it. A hash replaces any

@@ -35,6 +35,8 @@ func init() {
 	hooks.Fault, hooks.Kernel = onFault, onSyscall
 	hooks.Get, hooks.Put = onPoolGet, onPoolPut
 	hooks.Lend, hooks.Advance = lendBuffered, onAdvance
-	hooks.Reading, hooks.Overwrite, hooks.Moved = onReading, onOverwrite, onMoved
+	hooks.Reading = onReading
+	hooks.Overwrite = onOverwrite
+	hooks.Moved = onMoved
 	report(started, &noLoan, &noUse)
 }
