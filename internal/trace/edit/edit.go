@@ -26,12 +26,12 @@ type insertion struct {
 	text   string
 }
 
-// genericMethodMessage is the error that the parser reports for a generic method before Go 1.27. The syntax
-// tree of such a method is complete all the same.
+// genericMethodMessage is the error that the parser reports for a generic method before Go 1.27. The parser
+// still returns a syntax tree for such a method.
 const genericMethodMessage = "method must have no type parameters"
 
-// Parse parses the text of a file. It accepts generic methods whichever release of Go has built this
-// program. Its error is the first other syntax error.
+// Parse parses the text of a file, and returns the first syntax error if there is one. A generic method is not an
+// error, even if this program was built with a release of Go that does not support generic methods.
 func Parse(name string, text []byte) (*File, error) {
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	set := token.NewFileSet()
@@ -51,11 +51,11 @@ func Parse(name string, text []byte) (*File, error) {
 // Offset returns the index of a position in Text.
 func (f *File) Offset(at token.Pos) int { return f.positions.Offset(at) }
 
-// Line returns the line of Text in which a position is, whatever //line directives say.
+// Line returns the line number of a position in Text, ignoring //line directives.
 func (f *File) Line(at token.Pos) int { return f.positions.PositionFor(at, false).Line }
 
-// Position returns a position as //line directives adjust it, which is how call stacks and coverage
-// name it.
+// Position returns a position as adjusted by //line directives. Call stacks and coverage profiles use such
+// positions.
 func (f *File) Position(at token.Pos) token.Position { return f.positions.Position(at) }
 
 // Insert puts text before a position. Several texts at one position appear in the order of the calls of Insert.

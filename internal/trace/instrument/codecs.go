@@ -9,10 +9,10 @@ import (
 	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// codecNames are names of functions that look like a codec's, by kind.
+// codecNames maps patterns of function names to the kind of work that such a name suggests.
 var codecNames = []struct {
-	kind kinds.Kind
-	name *regexp.Regexp
+	kind    kinds.Kind
+	pattern *regexp.Regexp
 }{
 	{kinds.Decode, regexp.MustCompile(`^(Unmarshal|Decode|Deserialize)(String|Bytes|Strict|All)?$`)},
 	{kinds.Encode, regexp.MustCompile(`^(Marshal|Encode|Serialize)(ToString|ToBytes|All)?$`)},
@@ -26,7 +26,7 @@ var compressorPath = regexp.MustCompile(`compress|brotli|snappy|zstd|zip|lz[4om]
 // kindByName returns the kind of event that a function's name suggests, if any.
 func kindByName(name string) kinds.Kind {
 	for _, c := range codecNames {
-		if c.name.MatchString(name) {
+		if c.pattern.MatchString(name) {
 			return c.kind
 		}
 	}
@@ -42,7 +42,8 @@ func (r *rewriter) imports() (paths []string) {
 	return paths
 }
 
-// noteImports notes what one of the user's packages imports, and the codec-like names that it selects, as in x.Decode.
+// noteImports records, for the trace, the imports of one of the user's packages, and each codec-like name that it
+// uses after a dot, such as Decode in x.Decode.
 func (r *rewriter) noteImports() {
 	for _, path := range r.imports() {
 		r.note("imports", path)
@@ -57,9 +58,9 @@ func (r *rewriter) noteImports() {
 	}
 }
 
-// usedCodecs returns the imports of which the package uses a constructor or a function that looks like a
-// codec's. An import alone says little: a drop-in replacement imports the original only for its types.
-func (r *rewriter) usedCodecs() map[string]bool {
+// importsUsedAsCodecs returns the paths of the imports from which the package uses a constructor or a function with
+// a codec-like name. Importing a codec is not enough: a drop-in replacement imports the original only for its types.
+func (r *rewriter) importsUsedAsCodecs() map[string]bool {
 	used := make(map[string]bool)
 	for _, s := range r.files {
 		paths := make(map[string]string) // by the name under which the file imports them
@@ -82,44 +83,47 @@ func (r *rewriter) usedCodecs() map[string]bool {
 	return used
 }
 
-// noteCodecs notes the --event lines that would count the functions of a package that looks like a codec. If the
-// package uses a codec function of a package that events already count, the note says that it may delegate.
-func (r *rewriter) noteCodecs(events []event) {
+// noteUncountedCodecs finds functions that look like a codec's and are not counted. For each, it records in the
+// trace the --event value that would count it. The record is marked "delegates" if the package uses another package
+// that has an event of the same kind in events, because the work may already be counted there.
+func (r *rewriter) noteUncountedCodecs(events []event) {
 	isForeignInternal := !r.isOwn && strings.Contains("/"+r.pkg+"/", "/internal/")
 	if r.pkgName == "main" || r.pkg == "encoding/binary" || isForeignInternal {
 		return
 	}
-	covered := make(map[kinds.Kind]bool)
+	isCounted := make(map[kinds.Kind]bool)
 	for _, e := range r.matched {
-		covered[e.kind] = covered[e.kind] || !e.isShape // a function may bypass the methods that are counted by shape
+		// Methods that are counted only for their name and signature are not enough: a function may bypass them.
+		isCounted[e.kind] = isCounted[e.kind] || !e.isByShape
 	}
 	var guesses []event
 	r.forEachFunc(func(_ *source, f *ast.FuncDecl) {
-		if e := r.guessEvent(f); e.kind.IsKnown() && !covered[e.kind] {
+		if e := r.guessEvent(f); e.kind.IsKnown() && !isCounted[e.kind] {
 			guesses = append(guesses, e)
 		}
 	})
 	if len(guesses) == 0 {
 		return
 	}
-	delegates := make(map[kinds.Kind]bool)
-	used := r.usedCodecs()
+	mayDelegate := make(map[kinds.Kind]bool)
+	used := r.importsUsedAsCodecs()
 	for _, e := range events {
-		delegates[e.kind] = delegates[e.kind] || used[e.pkg]
+		mayDelegate[e.kind] = mayDelegate[e.kind] || used[e.pkg]
 	}
-	has := func(kind kinds.Kind) bool {
+	hasGuess := func(kind kinds.Kind) bool {
 		return slices.ContainsFunc(guesses, func(e event) bool { return e.kind == kind })
 	}
-	decodesAndEncodes := has(kinds.Decode) && has(kinds.Encode)
+	decodesAndEncodes := hasGuess(kinds.Decode) && hasGuess(kinds.Encode)
 	for _, e := range guesses {
 		if e.isCodec() && !decodesAndEncodes {
 			continue
 		}
-		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.bytes.code, ":"), map[bool]string{true: "delegates"}[delegates[e.kind]])
+		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.bytes.code, ":"), map[bool]string{true: "delegates"}[mayDelegate[e.kind]])
 	}
 }
 
-// guessEvent returns the event that f looks like. Its kind is unknown if f looks like none, or is counted by its shape.
+// guessEvent returns the event that would count f. The event's kind is unknown if f does not look like a codec's
+// function, or if f is already counted for its name and signature (see codecShape).
 func (r *rewriter) guessEvent(f *ast.FuncDecl) event {
 	e := event{function: function{r.pkg, receiverType(f), f.Name.Name}, kind: kindByName(f.Name.Name)}
 	if _, bytes := codecShape(f); bytes.form != formDefault {
@@ -127,7 +131,7 @@ func (r *rewriter) guessEvent(f *ast.FuncDecl) event {
 	}
 	isCompressor := compressorPath.MatchString(r.pkg)
 	switch {
-	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == kinds.Hash): // Sum's argument is not its input
+	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == kinds.Hash): // h.Sum(b) appends to b and does not hash it
 		return event{}
 	case isCompressor && (e.kind == kinds.Encode || e.name == "Write" && e.recv == "Writer"):
 		e.kind = kinds.Compress

@@ -16,12 +16,12 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
-// Config is what the tools of one traced build share.
+// Config holds the settings of a traced build. Every call of [Tool] in the build gets the same ones.
 type Config struct {
 	Events   []string // additional events, each written like a line of [Events]
-	Per      string   // the function whose calls are the messages, "" for none
+	Per      string   // names the function that handles one message per call, "" for none
 	MinBytes int      // size of the smallest event that is counted; 0 is the recorder's default
-	Progress string   // a file that gets a line for each compiled package, with the name of its directory in $WORK
+	Progress string   // path of a file to which each compiled package appends the name of its directory in $WORK
 	Mode     Mode
 }
 
@@ -31,7 +31,8 @@ type Mode int
 const (
 	// Traced programs write a trace.
 	Traced Mode = iota
-	// Idle programs have the same compiled packages, but write no trace. They can set [tracefile.Marks].
+	// Idle programs are built from the same compiled packages as Traced ones, but write no trace. They can still
+	// count the calls of changed functions in [tracefile.Marks].
 	Idle
 	// Plain programs are not instrumented. The build only reports its progress.
 	Plain
@@ -52,7 +53,7 @@ func (c Config) Validate() error {
 
 // Environment returns the environment variable, as NAME=VALUE, that passes c to [Tool].
 func (c Config) Environment() string {
-	text, _ := json.Marshal(c) // strings and a number always encode
+	text, _ := json.Marshal(c) // encoding strings and numbers cannot fail
 	return configEnvVar + "=" + string(text)
 }
 
@@ -70,7 +71,8 @@ var instrumentSource embed.FS
 func (c Config) digest(tool string) ([]byte, error) {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q", Events, c.Events, c.Per)
-	fmt.Fprintf(sum, "%q %q", shell.BodyPrefix, shell.Runner) // nothing else of that package reaches the compiler
+	// Package shell affects the rewritten source only through these two names.
+	fmt.Fprintf(sum, "%q %q", shell.BodyPrefix, shell.Runner)
 	if tool == "link" {
 		fmt.Fprint(sum, c.MinBytes, c.Mode)
 	}

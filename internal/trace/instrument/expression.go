@@ -8,7 +8,7 @@ import (
 	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// A form is the way in which an expression gives the bytes of an event.
+// A form says how to interpret an expression: as bytes, as their number, or as an offset.
 type form int
 
 const (
@@ -16,24 +16,25 @@ const (
 	formBytes               // EXPR is the bytes
 	formNumber              // #EXPR is the number of bytes
 	formOffset              // +EXPR is an offset that the call advances by the number of bytes
-	formNone                // the function is not an event, and only hides the events inside of it
+	formNone                // "none": the function is no event, and events of its kind inside it do not count separately
 )
 
-// An expression is what follows the colon of an event. The comment at the top of events.txt defines the language.
+// An expression says which bytes a function processes. It is the part after the colon in an event such as
+// encode=*.(*).MarshalTo:dAtA[:$0]. The comment at the top of events.txt defines the syntax.
 type expression struct {
 	form           form
 	code           string // Go code, with the placeholders that begin with $
 	inputParameter string // the parameter that $in and $stream stand for, if not the first
 
-	usesInput    bool // $in or $stream, which is the first parameter as it was passed
-	usesStream   bool // $stream, which does not fit a first parameter of type []byte
-	usesResults  bool // $0 or $1
-	usesMeter    bool // $metered
-	mayBeUnsized bool // the offset is [unreadBytesCode], which is unknown for most streams
+	usesInput        bool // code has $in or $stream, which stand for the first parameter as it was passed
+	usesStream       bool // code has $stream, which needs a first parameter that is not a []byte
+	usesResults      bool // code has $0 or $1, which stand for the results
+	usesMeter        bool // code has $metered, the goroutine's count of streamed bytes
+	sizeMayBeUnknown bool // the offset is [unreadBytesCode], which cannot measure most streams
 
-	// Libraries give methods of one name different signatures. These fields say which signature the expression needs.
-	wantsAppender bool // the first parameter and the first result have type []byte
-	wantsGogo     bool // the bytes are named dAtA, as gogo and vtprotobuf generate it
+	// Methods with the same name have different signatures in different libraries. These fields say which one code needs.
+	needsAppendSignature bool // the first parameter and the first result have type []byte
+	needsGogoSignature   bool // the []byte parameter is named dAtA, as in code that gogo and vtprotobuf generate
 }
 
 func parseExpression(text string) expression {
@@ -52,13 +53,13 @@ func parseExpression(text string) expression {
 	x.usesInput = x.usesStream || strings.Contains(text, "$in")
 	x.usesResults = resultPlaceholder.MatchString(text)
 	x.usesMeter = strings.Contains(text, "$metered")
-	x.mayBeUnsized = text == "+"+unreadBytesCode || text == "+-"+unreadBytesCode
-	x.wantsAppender = strings.Contains(text, "($in, $0)")
-	x.wantsGogo = strings.Contains(text, "dAtA")
+	x.sizeMayBeUnknown = text == "+"+unreadBytesCode || text == "+-"+unreadBytesCode
+	x.needsAppendSignature = strings.Contains(text, "($in, $0)")
+	x.needsGogoSignature = strings.Contains(text, "dAtA")
 	return x
 }
 
-// unreadBytesCode is the expression for the number of bytes that a reader or a buffer holds.
+// unreadBytesCode is the code for the number of unread bytes in a bytes.Reader, a bytes.Buffer or a byte slice.
 const unreadBytesCode = "len(msgpathUnread($stream))"
 
 func (x expression) withInput(parameter string) expression {
@@ -83,22 +84,22 @@ func (x expression) isSizeOnly() bool { return x.form == formNumber || x.form ==
 // fits reports whether f has the parameters and results that the placeholders stand for.
 func (x expression) fits(f *ast.FuncDecl) bool {
 	input := firstParameter(f)
-	isBytes := input == bytesParameter(f)
+	inputIsBytes := input == bytesParameter(f)
 	switch {
 	case x.inputParameter != "": // x was built from the signature of f
 		return true
 	case x.usesInput && input == "":
 		return false
-	case x.usesStream && isBytes:
+	case x.usesStream && inputIsBytes:
 		return false
-	case x.wantsAppender:
-		return isBytes && returnsBytes(f)
+	case x.needsAppendSignature:
+		return inputIsBytes && returnsBytes(f)
 	}
 	return true
 }
 
-// bytesOf returns the expression for the event's bytes in f. If the event has no expression that fits f, it
-// returns the default that events.txt describes. It returns false if f has no bytes for the default either.
+// bytesOf returns the expression for the bytes that f processes. That is e.bytes if it fits the signature of f, and
+// otherwise the default that events.txt describes. It returns false if f lacks the parameter that the default needs.
 func (e event) bytesOf(f *ast.FuncDecl) (expression, bool) {
 	switch {
 	case e.bytes.form != formDefault && e.bytes.fits(f):

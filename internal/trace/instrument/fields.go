@@ -12,13 +12,14 @@ import (
 	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// noteSingleFieldReads notes each decode into a local variable of which the function then reads only one
-// field, so that decoding that field would be enough. It has no type information, and recognizes a decode by
-// the name of the function. If the variable is passed on, all of its fields count as read.
+// noteSingleFieldReads finds functions that decode into a local variable and then read only one of its fields, so
+// that decoding that field would be enough. It records each such decode in a note for the trace. It has no type
+// information, and recognizes a decode by the name of the called function. If the variable is passed on, all of its
+// fields count as read.
 func (r *rewriter) noteSingleFieldReads(events []event) {
 	var decodeNames []string
 	for _, e := range events {
-		if e.kind == kinds.Decode && !e.bytes.isSizeOnly() { // a stream decoder's receiver is not the message
+		if e.kind == kinds.Decode && !e.bytes.isSizeOnly() { // skip stream decoders: d.Decode(v) does not decode into d
 			decodeNames = append(decodeNames, e.name)
 		}
 	}
@@ -45,8 +46,8 @@ func (r *rewriter) noteSingleFieldReads(events []event) {
 	})
 }
 
-// decodesIntoLocals returns the calls that decode into a local variable, by the variable's name. It skips a
-// variable whose type is an anonymous struct or has one field, because that type was made for what is read.
+// decodesIntoLocals returns the calls that decode into a local variable, by the variable's name. It skips a variable
+// whose type is an anonymous struct or has one field, because such a type presumably has only the fields needed.
 func decodesIntoLocals(
 	body *ast.BlockStmt, decodeNames []string, hasOneField map[string]bool,
 ) map[string]*ast.CallExpr {
@@ -78,7 +79,7 @@ func decodesIntoLocals(
 				if !slices.Contains(decodeNames, called.Sel.Name) {
 					break
 				}
-				target = called.X // a method of the message
+				target = called.X // m.Unmarshal(b) decodes into m
 				if len(n.Args) > 1 {
 					target = n.Args[len(n.Args)-1]
 				}

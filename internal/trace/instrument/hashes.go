@@ -13,20 +13,22 @@ import (
 // A methodSet has the methods of one type, by name.
 type methodSet map[string]*ast.FuncDecl
 
-// instrumentHashes instruments the types that implement hash.Hash, unless an event names one of their methods.
+// instrumentHashes instruments the types that implement hash.Hash. It skips a type if isListed reports that an
+// event already names one of the methods to be instrumented.
 //
-// Unlike in [rewriter.instrumentPiecewiseTypes], the types get no extra field. A field would change what they
-// allocate, and break a conversion or an unkeyed literal in another package. The recorder identifies a hash by its
-// address instead.
-func (r *rewriter) instrumentHashes(e event, isNamed func(*ast.FuncDecl) bool) {
-	hasAddressByMethod := make(map[*ast.FuncDecl]bool) // its keys are all the methods that get a probe
+// Unlike in [rewriter.instrumentPiecewiseTypes], the types get no extra field to accumulate their writes in. A field
+// would change the size of their allocations, and break a conversion or an unkeyed literal in another package. The
+// recorder looks up its state for a hash by the hash's address instead.
+func (r *rewriter) instrumentHashes(e event, isListed func(*ast.FuncDecl) bool) {
+	// The keys are all the methods to instrument. The value is true if all those of the type can pass the hash's address.
+	hasAddressByMethod := make(map[*ast.FuncDecl]bool)
 	for _, methods := range r.hashTypes() {
 		maps.DeleteFunc(methods, func(name string, f *ast.FuncDecl) bool {
 			needsProbe := name == "Write" || name == "WriteString" || name == "Reset" || e.isFinisher(name)
 			return !needsProbe || f.Body == nil
 		})
 		probed := slices.Collect(maps.Values(methods))
-		if slices.ContainsFunc(probed, isNamed) {
+		if slices.ContainsFunc(probed, isListed) {
 			continue
 		}
 		for _, f := range probed {
@@ -38,9 +40,9 @@ func (r *rewriter) instrumentHashes(e event, isNamed func(*ast.FuncDecl) bool) {
 		if !isProbed {
 			return
 		}
-		self := "nil"
+		address := "nil"
 		if hasAddress {
-			self = first(namesIn(f.Recv, anyType))
+			address = first(namesIn(f.Recv, anyType))
 		}
 		symbol := r.symbol(edit.FuncName(f))
 		p := e.pieceProbe(f, "msgpathWhole", r.label(e, symbol))
@@ -48,15 +50,16 @@ func (r *rewriter) instrumentHashes(e event, isNamed func(*ast.FuncDecl) bool) {
 			return
 		}
 		if strings.HasPrefix(f.Name.Name, "Write") {
-			p = probe{entry: p.entry, exit: p.exit + "; msgpath_Fed(" + self + ")"}
+			p = probe{entry: p.entry, exit: p.exit + "; msgpath_Fed(" + address + ")"}
 		}
 		r.markMatched(e)
 		r.noteRole(e, symbol, recorder.RoleStream)
-		r.attach(s, f, e, p.withSetUp("msgpathWhole := msgpath_WholeOf("+self+")"))
+		r.attach(s, f, e, p.withSetUp("msgpathWhole := msgpath_WholeOf("+address+")"))
 	})
 }
 
-// lacksAddress reports whether a probe in f cannot pass on the address of the hash: the receiver is a value or unnamed.
+// lacksAddress reports whether code in the method f cannot get the address of the hash, because the receiver is a
+// value or has no name.
 func lacksAddress(f *ast.FuncDecl) bool {
 	_, isPointer := edit.Receiver(f)
 	return !isPointer || len(namesIn(f.Recv, anyType)) == 0
@@ -77,7 +80,7 @@ func (r *rewriter) hashTypes() (hashes []methodSet) {
 		}
 	})
 	for _, name := range slices.Sorted(maps.Keys(hasSum)) {
-		// The variants of a hash often share their Write: type digest32 struct{ digest }.
+		// Include promoted methods, because variants of a hash often share Write: type digest32 struct{ digest }.
 		methods := make(methodSet)
 		for _, embedded := range r.embeddedIn(name) {
 			maps.Copy(methods, declared[embedded])
@@ -91,7 +94,7 @@ func (r *rewriter) hashTypes() (hashes []methodSet) {
 	return hashes
 }
 
-// embeddedIn returns the types of the package that a struct embeds.
+// embeddedIn returns the names of the package's types that the struct type name embeds by value.
 func (r *rewriter) embeddedIn(name string) (embedded []string) {
 	for _, s := range r.files {
 		t := s.structNamed(name)

@@ -27,10 +27,11 @@ var injectFiles embed.FS
 
 func injectedText(name string) string { return string(must(injectFiles.ReadFile("inject/" + name))) }
 
-// prefix keeps injected names apart from those of the host, the package that they are injected into.
-const prefix = "msgpath_"
+// injectedPrefix keeps injected names from colliding with the names of the package that they are injected into.
+const injectedPrefix = "msgpath_"
 
-// hostNames are the names that the recorder uses from its host.go. The files in inject/ replace that file.
+// hostNames are the names that package recorder uses from recorder/host.go. In a traced build, the files in inject/
+// declare them in place of that file.
 var hostNames = []string{
 	"load", "store", "add", "swapIf", "yield", "reschedule", "clock", "onExit", "movesAreCounted",
 	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue",
@@ -40,7 +41,7 @@ var hostNames = []string{
 // A guest is a package of ours that is compiled into another package, its host.
 type guest struct {
 	files []*source
-	names []string // declared at its top level
+	names []string // the package's top-level names
 }
 
 func loadGuest(files fs.FS, extraNames ...string) guest {
@@ -50,12 +51,12 @@ func loadGuest(files fs.FS, extraNames ...string) guest {
 		text := must(fs.ReadFile(files, entry.Name()))
 		file := must(edit.Parse(entry.Name(), text))
 		g.files = append(g.files, &source{File: file})
-		g.names = append(g.names, declaredIn(file.Syntax)...)
+		g.names = append(g.names, topLevelNames(file.Syntax)...)
 	}
 	return g
 }
 
-// must is for reading the files that are embedded in this program, which exist and compile.
+// must returns value, or panics if err is not nil. It is for reading and parsing embedded files, which cannot fail.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -63,7 +64,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func declaredIn(file *ast.File) (names []string) {
+func topLevelNames(file *ast.File) (names []string) {
 	for _, d := range file.Decls {
 		if f, ok := d.(*ast.FuncDecl); ok {
 			if f.Recv == nil {
@@ -85,10 +86,11 @@ func declaredIn(file *ast.File) (names []string) {
 	return names
 }
 
+// guestImport matches the imports that a guest loses, because it is compiled into os or runtime.
 var guestImport = regexp.MustCompile(`(?m)^\t"(os|.*/recorder)"$`)
 
-// rewriteFor returns the guest's file s as a file of package host. Every identifier that is spelled
-// like a top-level name of the guest gets the prefix, which is harmless for fields and locals.
+// rewriteFor returns the guest's file s as a file of package host. Every identifier that is spelled like a
+// top-level name of the guest gets the injectedPrefix. That also renames some fields and locals, which is harmless.
 func (g guest) rewriteFor(host string, s *source) []byte {
 	text := guestImport.ReplaceAll(s.Text, nil)
 	text = bytes.Replace(text, []byte("package "+s.Syntax.Name.Name), []byte("package "+host), 1)
@@ -96,8 +98,8 @@ func (g guest) rewriteFor(host string, s *source) []byte {
 	file := token.NewFileSet().AddFile(s.Name, -1, len(text))
 	tokens.Init(file, text, nil, 0)
 	var out []byte
-	copied := 0 // how much of text has been dealt with
-	qualifier := ""
+	copied := 0     // offset in text up to which out is complete
+	qualifier := "" // the package name before the current identifier, if there is one
 	for {
 		pos, tok, name := tokens.Scan()
 		if tok == token.EOF {
@@ -114,7 +116,7 @@ func (g guest) rewriteFor(host string, s *source) []byte {
 			out = append(out, text[copied:at]...)
 			copied = at + len(name) + 1
 		case qualifier == "recorder" || qualifier == "" && slices.Contains(g.names, name):
-			out = append(append(out, text[copied:at]...), prefix...)
+			out = append(append(out, text[copied:at]...), injectedPrefix...)
 			copied = at
 		}
 		qualifier = ""
@@ -137,18 +139,19 @@ func forEachRecorderExport(do func(name, signature string)) {
 		for _, d := range s.Syntax.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.IsExported() {
 				signature := string(s.Text[s.Offset(f.Name.End()):s.Offset(f.Body.Lbrace)])
-				do(prefix+f.Name.Name, signatureReplacer.Replace(signature))
+				do(injectedPrefix+f.Name.Name, signatureReplacer.Replace(signature))
 			}
 		}
 	}
 }
 
-// entryPoints returns declarations of the recorder's exported functions for a package other than runtime.
-// go:noescape keeps the compiler from moving a value to the heap only because the recorder gets it.
-func entryPoints() string {
+// recorderDecls returns declarations of the recorder's exported functions for a package other than runtime.
+// go:noescape keeps the compiler from moving a value to the heap only because it is passed to the recorder.
+func recorderDecls() string {
 	var text strings.Builder
 	forEachRecorderExport(func(name, signature string) {
-		if name != prefix+"Start" && name != prefix+"Note" && name != prefix+"OwnFile" { // these retain their arguments
+		// These three functions retain their arguments.
+		if name != injectedPrefix+"Start" && name != injectedPrefix+"Note" && name != injectedPrefix+"OwnFile" {
 			text.WriteString("//go:noescape\n")
 		}
 		fmt.Fprintf(&text, "//go:linkname %[1]s runtime.%[1]s\nfunc %[1]s%s\n\n", name, signature)
@@ -164,9 +167,9 @@ func (r *rewriter) runtimeFiles() (map[string][]byte, error) {
 	}
 	s := r.files[at]
 	s.addField(s.structNamed("g"), "msgpath msgpath_local")
-	host := injectedText("runtime.go.txt")
-	forEachRecorderExport(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
-	files := map[string][]byte{s.Name: s.Bytes(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injectedText("nomoves.go.txt"))}
+	hostText := injectedText("runtime.go.txt")
+	forEachRecorderExport(func(name, _ string) { hostText += "\n//go:linkname " + name + "\n" })
+	files := map[string][]byte{s.Name: s.Bytes(), "msgpath_host.go": []byte(hostText), "msgpath_moves.go": []byte(injectedText("nomoves.go.txt"))}
 	files["msgpath_allocs.go"] = []byte(injectedText("noallocs.go.txt"))
 	files["msgpath_hooks.go"] = []byte(injectedText("hooks.go.txt"))
 	r.forEachFunc(func(s *source, f *ast.FuncDecl) {
@@ -184,12 +187,12 @@ func (r *rewriter) runtimeFiles() (map[string][]byte, error) {
 		files["msgpath_moves.go"] = []byte(injectedText("moves.go.txt"))
 	}
 	for _, s := range recorderGuest().files {
-		files[prefix+s.Name] = recorderGuest().rewriteFor("runtime", s)
+		files[injectedPrefix+s.Name] = recorderGuest().rewriteFor("runtime", s)
 	}
 	return files, nil
 }
 
-// countsMoves reports whether package runtime, which u must be, gets the counting memmove.
+// countsMoves reports whether the runtime gets the memmove that counts copies. u must be package runtime.
 func (u unit) countsMoves() bool {
 	for name := range u.texts {
 		if filepath.Base(name) == "stubs.go" {
@@ -201,7 +204,7 @@ func (u unit) countsMoves() bool {
 
 // osFiles returns the files that are added to package os.
 func osFiles(goos string) map[string][]byte {
-	start := "package os\n\nimport _ \"unsafe\"\n\n" + entryPoints() +
+	startText := "package os\n\nimport _ \"unsafe\"\n\n" + recorderDecls() +
 		fmt.Sprintf(injectedText("os.go.txt"), recorder.MaxSize)
 	mapFile := "map_unix.go"
 	switch goos {
@@ -209,27 +212,27 @@ func osFiles(goos string) map[string][]byte {
 		mapFile = "map_windows.go"
 	case "plan9", "js", "wasip1":
 		mapFile = ""
-		start += injectedText("nomap.go.txt")
+		startText += injectedText("nomap.go.txt")
 	}
-	files := map[string][]byte{"msgpath_start.go": []byte(start)}
+	files := map[string][]byte{"msgpath_start.go": []byte(startText)}
 	g := loadGuest(tracefile.Source)
 	for _, s := range g.files {
 		if !strings.HasPrefix(s.Name, "map_") || s.Name == mapFile {
-			files[prefix+s.Name] = g.rewriteFor("os", s)
+			files[injectedPrefix+s.Name] = g.rewriteFor("os", s)
 		}
 	}
 	return files
 }
 
-// The oldest and the newest release of Go whose runtime the recorder has been tested with. A later release
-// is instrumented all the same. A mistake in replacing its memmove would still compile, so the caller must
-// verify the result by running it.
+// The oldest and the newest release of Go whose runtime the recorder has been tested with. A later release is
+// instrumented too. Its memmove might be replaced incorrectly and still compile, so with such a release the caller
+// must run a traced program and verify the counts.
 const (
 	Oldest = "go1.24"
 	Newest = "go1.27"
 )
 
-// CountsCopies reports whether there is a counting memmove for a platform.
+// CountsCopies reports whether traced programs count copies on a platform, which needs a replacement for memmove.
 func CountsCopies(goos, goarch string) bool {
 	return goos != "plan9" && (goarch == "amd64" || goarch == "arm64")
 }

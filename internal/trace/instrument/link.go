@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// link runs the linker with the recorder's settings.
+// link runs the linker, and passes the recorder's settings as -X flags. They include notes, which are lines of text
+// that go into every trace of the program.
 func (c *invocation) link() error {
 	if c.Mode == Idle {
-		return c.run(append([]string{"-X=os." + prefix + "Idle=1"}, c.args...))
+		return c.run(append([]string{"-X=os." + injectedPrefix + "Idle=1"}, c.args...))
 	}
 	importConfig, err := os.ReadFile(c.flag("-importcfg")) // lists the program's packages
 	if err != nil {
@@ -25,17 +26,17 @@ func (c *invocation) link() error {
 	if c.Per != "" {
 		notes = "per\t" + c.Per + "\n"
 	}
-	events, _ := parseEvents(c.Events) // validated
+	events, _ := parseEvents(c.Events) // readConfig has validated c
 	for _, e := range events[:len(c.Events)] {
-		if e.isRequired() { // the package that has the function adds a note "matched"
+		if e.isRequired() { // the analysis reports a "wanted" event for which no package has a "matched" note
 			notes += "wanted\t" + e.String() + "\n"
 		} else {
 			notes += "added\t" + e.String() + "\n"
 		}
 	}
-	settings := []string{"-X=os." + prefix + "LinkNotes=" + notes}
+	settings := []string{"-X=os." + injectedPrefix + "LinkNotes=" + notes}
 	if c.MinBytes > 0 {
-		settings = append(settings, fmt.Sprint("-X=os."+prefix+"MinBytes=", c.MinBytes))
+		settings = append(settings, fmt.Sprint("-X=os."+injectedPrefix+"MinBytes=", c.MinBytes))
 	}
 	if err := c.run(append(settings, c.args...)); err != nil || c.Per == "" {
 		return err
@@ -43,10 +44,11 @@ func (c *invocation) link() error {
 	return c.checkPer()
 }
 
+// perNotePattern finds, in the linked program, the names of the functions that --per has matched.
 var perNotePattern = regexp.MustCompile(perMark + `\t([\w./~()*+-]+)\n`)
 
 // checkPer fails the build unless --per names exactly one function of the program. A test binary may
-// lack the function, because the iterations of its benchmarks are its messages.
+// lack the function, because there each iteration of a benchmark counts as a message.
 func (c *invocation) checkPer() error {
 	program, err := os.ReadFile(c.flag("-o"))
 	if err != nil {

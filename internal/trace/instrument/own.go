@@ -13,8 +13,8 @@ import (
 // localReplacement matches a line of vendor/modules.txt about a module that is replaced by a directory.
 var localReplacement = regexp.MustCompile(`(?m)^# (\S+) (?:\S+ )?=> (?:\.{0,2}[/\\]|\.{1,2}\r?$|[A-Za-z]:)`)
 
-// isOwn reports whether a file outside of the standard library is in the main module, a module of
-// the workspace, or one that is replaced by a local directory.
+// isOwn reports whether file is the user's own code: it is in the main module, a module of the workspace, or a
+// module that is replaced by a local directory. file belongs to the package pkg, which is not in the standard library.
 func isOwn(file, pkg string) bool {
 	file, _ = filepath.Abs(file)
 	file = filepath.ToSlash(file)
@@ -22,7 +22,7 @@ func isOwn(file, pkg string) bool {
 	if !vendored {
 		return !moduleCachePath.MatchString(file)
 	}
-	modules, _ := os.ReadFile(moduleRoot + "/vendor/modules.txt") // without it, nothing is replaced
+	modules, _ := os.ReadFile(moduleRoot + "/vendor/modules.txt") // if the file is missing, no module is replaced
 	for _, m := range localReplacement.FindAllSubmatch(modules, -1) {
 		if strings.HasPrefix(pkg+"/", string(m[1])+"/") {
 			return true
@@ -33,11 +33,12 @@ func isOwn(file, pkg string) bool {
 
 var moduleCachePath = regexp.MustCompile(`@v\d+\.\d+\.\d+[^/]*/`)
 
-// maxFileTextSize is the size of the largest file whose text is embedded. A larger file is taken for generated data.
+// maxFileTextSize is the size of the largest file whose text is embedded. Larger ones are assumed to be generated data.
 const maxFileTextSize = 1 << 20
 
-// noteFiles hands the recorder the text of each file, and notes a fingerprint of each line. With the
-// fingerprints, a comparison can tell new lines from old ones without the source of either version.
+// noteFiles makes the program pass the text of each source file to the recorder, and write a fingerprint of each line
+// into its traces. With the fingerprints, a comparison of two traces can tell new lines from old ones without the
+// source of either version.
 func (r *rewriter) noteFiles() {
 	for _, s := range r.files {
 		name, text := s.Position(s.Syntax.Package).Filename, s.Text
@@ -55,13 +56,13 @@ func (r *rewriter) noteFiles() {
 		}
 		name, _ = filepath.Abs(name)
 		// The line directive makes the compiler name the file as it does in call stacks, -trimpath included.
-		r.directives = append(r.directives, fmt.Sprintf("//line %s:1\nvar _ = msgpath_noteFile(msgpath_OwnFile(%q), %q)\n", name, text, r.pkg+"\t"+fingerprints(string(text))))
+		r.directives = append(r.directives, fmt.Sprintf("//line %s:1\nvar _ = msgpath_noteFile(msgpath_OwnFile(%q), %q)\n", name, text, r.pkg+"\t"+lineFingerprints(string(text))))
 	}
 }
 
-// fingerprints returns a hash of four characters for each line of text. The hash ignores white space, which gofmt
-// changes when the lines around are edited.
-func fingerprints(text string) string {
+// lineFingerprints returns the hashes of the lines of text, concatenated, with four characters for each line. The
+// hash ignores white space, because gofmt may realign a line when its neighbours are edited.
+func lineFingerprints(text string) string {
 	var all []byte
 	for line := range strings.Lines(text) {
 		sum := fnv.New32a()

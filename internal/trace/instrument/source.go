@@ -11,10 +11,10 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
-// source is one file and the texts that are inserted into it.
+// A source is one Go file of the package, with the insertions that have been made into it.
 type source struct {
 	*edit.File
-	messageStarts []*ast.FuncDecl // the functions that --per names; each call begins a message
+	messageStarts []*ast.FuncDecl // the functions that --per names, which handle one message per call
 }
 
 // prepend inserts statements at the start of a block.
@@ -46,8 +46,8 @@ func (s *source) structNamed(name string) *ast.StructType {
 	return nil
 }
 
-// nameResults returns code with the names of f's results in place of $0 and $1. It names the
-// results that have no name, so call it at most once for a function.
+// nameResults returns code with the names of f's results in place of $0 and $1. It also edits the signature of f
+// to give names to unnamed results, so call it at most once for a function.
 func (s *source) nameResults(f *ast.FuncDecl, code string) string {
 	results := f.Type.Results
 	if results == nil || !strings.Contains(code, "$") {
@@ -153,7 +153,8 @@ func firstParameter(f *ast.FuncDecl) string {
 // bytesParameter returns the name of the first parameter of type []byte, "" for none.
 func bytesParameter(f *ast.FuncDecl) string { return first(namesIn(f.Type.Params, isBytes)) }
 
-// inputBytes returns a []byte expression for the first parameter of type []byte or else string, "" for none.
+// inputBytes returns Go code for the input of f as a []byte: its first []byte parameter or, if it has none, its
+// first string parameter. It returns "" if f has neither.
 func inputBytes(f *ast.FuncDecl) string {
 	if text := first(namesIn(f.Type.Params, isString)); text != "" && bytesParameter(f) == "" {
 		return "msgpath_bytes(" + text + ")"
