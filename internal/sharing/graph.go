@@ -19,7 +19,7 @@ type graph struct {
 	hasGrown  bool // the current pass has added a target or an edge
 
 	allMentions []*ssa.DebugRef                     // caches the result of mentions
-	staleAfter  map[ssa.Instruction]ssa.Instruction // for each use of a slice whose buffer was overwritten, the call that did so
+	staleAfter  map[ssa.Instruction]ssa.Instruction // maps a use of overwritten bytes to the call that overwrote them
 }
 
 // A slot is an SSA value, or one element of a value that is a tuple.

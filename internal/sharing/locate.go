@@ -92,7 +92,8 @@ func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 			if isOnNewLine {
 				return found
 			}
-		case m.rule == ownRule || m.kind() == argument: // copy nearest to the sink: the buffer is filled, and only the sink gets the copy
+		case m.rule == ownRule || m.kind() == argument:
+			// Copy nearest to the sink. The buffer has been filled by then, and only the sink gets the copy.
 			return found
 		case isOnNewLine: // the base had its copy here
 			return found

@@ -94,20 +94,21 @@ func (x *comparison) ruleFor(w flow, isOldHazard map[hazardousFact]bool) rule {
 	case x.countFell(fact{w.origin, copySink}) && (isNew || lostPrivate):
 		return copyRule
 
-		// The flow is new, and its sink gets private bytes less often, or had only private bytes in the base:
+	// The flow is new, and its sink gets private bytes less often, or had only private bytes in the base:
 	//
 	//	b := make([]byte, n)  =>  b := r.scratch[:n]
 	//	out <- b                  out <- b
 	case isNew && (lostPrivate || hadOnlyPrivate) && !w.onlyFills():
 		return ownRule
 
-		// The bytes have a new hazard: they go back to a pool, are overwritten, or are valid only during a call. This rule
-		// also applies to functions that the change adds:
+	// The bytes have a new hazard: they go back to a pool, are overwritten, or are valid only during a call. This rule
+	// also applies to functions that the change adds:
 	//
 	//	out := pool.Get().(*bytes.Buffer)
 	//	defer pool.Put(out)
 	//	return out.Bytes()
-	case w.hazardKind != noHazard && w.kind() != argument && !isOldHazard[hazardousFact{w.fact, w.hazardKind}] && !w.isInsideCallee():
+	case w.hazardKind != noHazard && w.kind() != argument &&
+		!isOldHazard[hazardousFact{w.fact, w.hazardKind}] && !w.isInsideCallee():
 		return hazardRule
 
 	// An existing function keeps, returns or changes one of its parameters for the first time:
