@@ -57,7 +57,8 @@ func applyRules(comparisons []*comparison, removed []*version) {
 			case copyRule, ownRule:
 				x.matches = append(x.matches, match{w, r, true})
 			case hazardRule, contractRule: // the base may have had a copy here, even if the count of copies has not fallen
-				x.matches = append(x.matches, match{w, r, x.wasCopied(w) && x.before.tally[fact{private, w.coarseFact().sink}] > 0})
+				replacesPrivateBytes := x.wasCopied(w) && x.before.tally[fact{private, w.coarseFact().sink}] > 0
+				x.matches = append(x.matches, match{w, r, replacesPrivateBytes})
 			}
 		}
 	}

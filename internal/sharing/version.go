@@ -137,7 +137,8 @@ func (v *version) offset(at token.Pos) int {
 	if !v.program.isFromCgo(at) {
 		return position.Offset
 	}
-	start, lineNumber := 0, 1
+	start := 0
+	lineNumber := 1
 	for line := range bytes.Lines(v.function.File.Text) {
 		if lineNumber == position.Line {
 			break

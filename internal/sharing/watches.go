@@ -35,7 +35,8 @@ func (x *comparison) addWatches() {
 			if !isGone {
 				continue
 			}
-			name, origin := x.before.nameOf(baseGraph, e.to), baseGraph.originOf(e.to)
+			name := x.before.nameOf(baseGraph, e.to)
+			origin := baseGraph.originOf(e.to)
 			for _, g := range x.after.graphs {
 				x.watchLines(g, first, end, func(p *place) bool {
 					if origin != private {
@@ -190,6 +191,7 @@ func (x *comparison) watch(g *graph, mention *ssa.DebugRef, isSource func(*place
 	}
 	whose, question := x.after.describeOwner(g, bytes)
 	f := Finding{Function: x.After, Line: line, Origin: origin, Review: review, Values: values}
-	f.clause, f.Question = "no longer copies "+whose, question
+	f.clause = "no longer copies " + whose
+	f.Question = question
 	x.findings = append(x.findings, f)
 }
