@@ -35,8 +35,8 @@ type cache struct {
 	inputsDigest []byte // a digest of the inputs that all traces of the base depend on
 }
 
-// openCache returns the cache for the base at commit. untracked lists the files and directories that git does not
-// track. The commit has no version of them, so the base uses those of the working tree.
+// openCache returns the cache for the base at commit. untracked lists the paths that git ignores, and the directories
+// of modules that it does not track. The commit has no version of them, so the base uses the files on disk.
 func openCache(c *change.Change, commit string, untracked []string) (cache, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
