@@ -10,8 +10,9 @@
 // builder), and turns each edited function into a graph of places. A place is an object, a field, or what a field
 // referred to when the function was called. An edge says that one place refers to another. Results, channels,
 // goroutines and unknown callees are places too. So is each action on bytes (a write, a copy, a refill or a Put), with
-// an edge to the bytes that it affects. A refill overwrites a buffer from its start, as r.Read(b) and b[:0] do.
-// A call is followed by applying the callee's summary, which holds those edges of the callee that a caller can observe.
+// an edge to the bytes that it affects. A refill overwrites a buffer from its start, as r.Read(b) does; b[:0] counts
+// as one too. A call is followed by applying the callee's summary, which holds those edges of the callee that a caller
+// can observe.
 //
 // A sink is a place that bytes go to, such as a result or a field of a parameter. A flow is a path of edges from a
 // sink to some bytes. The flow's fact is a pair of strings that name the sink and the origin of the bytes. A fact has

@@ -21,7 +21,7 @@ const (
 	foreign  // from a channel, or from a callee whose code the search cannot read
 	callback // an argument that other code passes to a function literal, or a value that an iterator yields
 
-	// These kinds are sinks: destinations of bytes other than memory. A sink has an edge to the bytes that it gets.
+	// These kinds are the sinks (destinations of bytes) that are not memory. A sink has an edge to the bytes it gets.
 	result
 	channel
 	goroutine

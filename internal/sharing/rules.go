@@ -56,7 +56,8 @@ func applyRules(comparisons []*comparison, removed []*version) {
 			switch r := x.ruleFor(w, isOldHazard); r {
 			case copyRule, ownRule:
 				x.matches = append(x.matches, match{w, r, true})
-			case hazardRule, contractRule: // the base may have had a copy here, even if the count of copies has not fallen
+			case hazardRule, contractRule:
+				// The count of copies need not have fallen, because the copy may remain on another path.
 				replacesPrivateBytes := x.wasCopied(w) && x.before.tally[fact{private, w.coarseFact().sink}] > 0
 				x.matches = append(x.matches, match{w, r, replacesPrivateBytes})
 			}
