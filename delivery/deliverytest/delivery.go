@@ -7,8 +7,8 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// ExerciseDelivery tests the guarantees of package delivery in subtests of t. The subtests share one database, in
-// which each has a consumer of its own.
+// ExerciseDelivery tests the guarantees of package delivery in subtests of t. The subtests share one database, but
+// each uses its own Options.Consumer, and so has its own inbox and outbox.
 func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 	db := b.Open(t)
 	if err := errors.Join(db.Migrate(t.Context()), db.Transact(t.Context(), func(tx Tx) error {
@@ -19,7 +19,7 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 	for _, c := range []struct {
 		name      string
 		run       func(*queue[Tx])
-		runsAlone bool // not in parallel, because the test could block others in the database or be blocked
+		runsAlone bool // not in parallel: the test could block other tests in the database, or be blocked by them
 	}{
 		{name: "Accept", run: exerciseAccept[Tx]},
 		{name: "AcceptConflict", run: exerciseAcceptConflict[Tx]},
@@ -93,10 +93,11 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 	}
 }
 
-// batched returns a variant of test in which handlers share transactions.
+// batched returns a variant of test whose processes default to Options.Batch = DefaultBatch, so that the handlers of
+// several messages share a transaction.
 func batched[Tx any](test func(*queue[Tx])) func(*queue[Tx]) {
 	return func(q *queue[Tx]) {
-		q.batch = delivery.DefaultBatch
+		q.defaultBatch = delivery.DefaultBatch
 		test(q)
 	}
 }

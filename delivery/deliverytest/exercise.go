@@ -24,7 +24,7 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 		name string
 		run  func(*queue[Tx])
 	}{
-		{"Model", exerciseModel[Tx]}, // runs first, because it gets slower with each queue in the database
+		{"Model", exerciseModel[Tx]}, // runs first, because every queue that other tests create slows it down
 		{"Queue", exerciseQueue[Tx]},
 		{"Transact", exerciseTransact[Tx]},
 		{"Savepoint", exerciseSavepoint[Tx]},
@@ -65,8 +65,8 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 	}
 }
 
-// exerciseMigrate creates the tables with concurrent calls of Migrate, and then, in another database, with the
-// statements that SQL returns.
+// exerciseMigrate creates the tables in two ways: with concurrent calls of Migrate, and, in a second database, by
+// running the statements that Database.SQL returns.
 func exerciseMigrate[Tx any](t *testing.T, b Backend[Tx]) {
 	db := b.Open(t)
 	var wait sync.WaitGroup
@@ -193,23 +193,23 @@ func exercisePut[Tx any](q *queue[Tx]) {
 		}
 	}
 	const accepted, duplicate, conflicting = delivery.Accepted, delivery.Duplicate, delivery.Conflict
-	within := q.put(first, otherData, second, conflict, second)
-	requireAnswers("within a call", within, accepted, duplicate, accepted, conflicting, duplicate)
-	across := q.put(conflict, second, first, entry("b", 1), entry("a", 3))
-	requireAnswers("across calls", across, conflicting, duplicate, duplicate, accepted, accepted)
-	for _, r := range []delivery.Receipt{within[1], within[3], across[0], across[2]} {
-		if r.ID != within[0].ID || !r.At.Equal(within[0].At) {
-			q.Errorf("got receipt %+v for a copy, want that of the first: %+v", r, within[0])
+	firstCall := q.put(first, otherData, second, conflict, second)
+	requireAnswers("within a call", firstCall, accepted, duplicate, accepted, conflicting, duplicate)
+	secondCall := q.put(conflict, second, first, entry("b", 1), entry("a", 3))
+	requireAnswers("across calls", secondCall, conflicting, duplicate, duplicate, accepted, accepted)
+	for _, r := range []delivery.Receipt{firstCall[1], firstCall[3], secondCall[0], secondCall[2]} {
+		if r.ID != firstCall[0].ID || !r.At.Equal(firstCall[0].At) {
+			q.Errorf("got receipt %+v for a copy, want that of the first: %+v", r, firstCall[0])
 		}
 	}
-	ids := map[int64]bool{within[0].ID: true, within[2].ID: true, across[3].ID: true, across[4].ID: true}
+	ids := map[int64]bool{firstCall[0].ID: true, firstCall[2].ID: true, secondCall[3].ID: true, secondCall[4].ID: true}
 	if len(ids) != 4 {
 		q.Errorf("4 messages have %d ids", len(ids))
 	}
 
-	elsewhere := *q
-	elsewhere.id = q.queueOf(q.Name(), true).ID
-	requireAnswers("another queue", elsewhere.put(first), accepted)
+	outbox := *q
+	outbox.id = q.queueOf(q.Name(), true).ID
+	requireAnswers("another queue", outbox.put(first), accepted)
 	requireAnswers("no entry", q.put())
 
 	_, claimed := q.claim(10, longLease)
@@ -217,7 +217,7 @@ func exercisePut[Tx any](q *queue[Tx]) {
 		q.Fatalf("claimed %d messages, want 4", len(claimed))
 	}
 	for _, c := range claimed {
-		if c.ID == within[0].ID && string(c.Data) != string(first.Data) {
+		if c.ID == firstCall[0].ID && string(c.Data) != string(first.Data) {
 			q.Errorf("the first copy has data %q after others came", c.Data)
 		}
 	}
@@ -260,8 +260,8 @@ func exercisePutAnyBytes[Tx any](q *queue[Tx]) {
 	}
 }
 
-// exerciseMany stores, looks up and completes so many messages in one call that their parameters would not fit into
-// one SQL statement.
+// exerciseMany passes thousands of messages to single calls of Accept, Missing and Complete: more than would fit into
+// the parameters of one SQL statement.
 func exerciseMany[Tx any](q *queue[Tx]) {
 	const n = 7000
 	all := entries(n + 1)

@@ -11,10 +11,11 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// operation is a claim or a completion of one message by one worker. It is the input of leaseModel.
+// operation is a worker's attempt to claim or to complete one message. It is the input of leaseModel, whose output is
+// Claimed.Attempt for a claim, and for a completion whether the worker still owned the lease.
 type operation struct {
 	message int64
-	worker  int64 // the claim's token
+	worker  int64 // the Claim.Token that the worker uses
 	settle  bool  // true if the worker tries to complete the message, false if it claims it
 }
 
@@ -25,8 +26,8 @@ type leaseState struct {
 	completed bool
 }
 
-// leaseModel is the sequential specification for the linearizability check. A claim takes a message that is not
-// completed and increments its attempts, and only the last claim of a message can complete it.
+// leaseModel is the sequential specification for the linearizability check. A claim is valid only for a message that
+// is not completed, and increments the message's attempts. Only the worker that claimed it last can complete it.
 var leaseModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) (parts [][]porcupine.Operation) {
 		partIndex := make(map[int64]int)
@@ -131,11 +132,11 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 	if !porcupine.CheckOperations(leaseModel, history) {
 		q.Errorf("no order of these operations explains what the workers saw: %v", history)
 	}
-	lost := 0
+	lostLeases := 0
 	for _, o := range history {
 		if o.Output == false {
-			lost++
+			lostLeases++
 		}
 	}
-	q.Logf("%d operations, %d lost leases", len(history), lost)
+	q.Logf("%d operations, %d lost leases", len(history), lostLeases)
 }

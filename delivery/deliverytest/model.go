@@ -13,12 +13,12 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// A model is a queue together with the messages that must be in it.
+// A model is the state of a model-based test: a real queue in the database, and the messages that it should contain.
 type model[Tx any] struct {
 	*queue[Tx]
 	tenants  []string
-	messages map[int64]*modelMessage
-	tokens   []int64 // tokens of all claims so far
+	messages map[int64]*modelMessage // by message id
+	tokens   []int64                 // tokens of all claims so far
 }
 
 // modelMessage is the expected state of one message.
@@ -27,23 +27,24 @@ type modelMessage struct {
 	state     delivery.State
 	token     int64 // token of the claim to which the message belongs, or 0
 	expired   bool  // whether the lease of the message has expired
-	later     bool  // whether the message becomes due only after the test has ended
+	later     bool  // whether the message is delayed by an hour, and so is not due during the test
 	attempts  int
-	abandoned bool // the Claimed.Abandoned of the next claim, unless a lease expires first
+	abandoned bool // what the next claim must report as Claimed.Abandoned; an expired lease makes that true
 	purged    bool
 	history   []string
 }
 
-// exerciseModel puts, claims, crashes and repairs in any order, and compares the queue with a
-// model after each step.
+// exerciseModel applies random operations to a queue: Put, Claim, Renew, Settle, simulated crashes of workers, and an
+// operator's commands. After each operation it compares the queue with a model.
 func exerciseModel[Tx any](q *queue[Tx]) {
 	checks := flag.Lookup("rapid.checks")
 	if !testutil.SlowEnabled() && checks.Value.String() == checks.DefValue {
 		q.check("do fewer checks", checks.Value.Set("12"))
 		defer func() { q.check("do all checks", checks.Value.Set(checks.DefValue)) }()
 	}
-	// Status reads every queue after each step, so the runs reuse two queues in turn instead of creating one each.
-	// Each run has tenants of its own.
+	// rapid calls the function below once for each run. Every operation is followed by Database.Status, which reads all
+	// queues, so a new queue for each run would be slow. The runs therefore take turns with two queues. Each run uses
+	// new tenants, so that its messages are not duplicates of those of an earlier run.
 	var passedRuns []*model[Tx]
 	runs := 0
 	rapid.Check(q.T, func(t *rapid.T) {
@@ -73,6 +74,8 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 	})
 }
 
+// drawPut stores random entries, and compares their receipts with the model. Like the other actions that are passed to
+// rapid's Repeat, it draws its arguments from t, and applies the operation to both the database and the model.
 func (m *model[Tx]) drawPut(t *rapid.T) {
 	var all []delivery.Entry
 	for range rapid.IntRange(1, 5).Draw(t, "entries") {
@@ -108,8 +111,8 @@ func (m *model[Tx]) drawPut(t *rapid.T) {
 
 func (m *model[Tx]) drawClaim(t *rapid.T) {
 	due := 0
-	for _, w := range m.messages {
-		if w.due() {
+	for _, msg := range m.messages {
+		if msg.due() {
 			due++
 		}
 	}
@@ -121,28 +124,29 @@ func (m *model[Tx]) drawClaim(t *rapid.T) {
 	token, claimed := m.waitAndClaim(min(limit, due), longLease)
 	m.tokens = append(m.tokens, token)
 	for _, c := range claimed {
-		w := m.messages[c.ID]
-		if w == nil || !w.due() {
+		msg := m.messages[c.ID]
+		if msg == nil || !msg.due() {
 			t.Fatalf("claimed %d, which is not due", c.ID)
 		}
-		if w.token != 0 {
-			w.history = append(w.history, fmt.Sprint("lease expired ", w.attempts))
-			w.abandoned = true
+		if msg.token != 0 {
+			msg.history = append(msg.history, fmt.Sprint("lease expired ", msg.attempts))
+			msg.abandoned = true
 		}
-		w.attempts++
-		if c.Attempt != w.attempts || c.Abandoned != w.abandoned || string(c.Data) != string(w.entry.Data) {
-			t.Fatalf("claimed %+v, want %+v", c, *w)
+		msg.attempts++
+		if c.Attempt != msg.attempts || c.Abandoned != msg.abandoned || string(c.Data) != string(msg.entry.Data) {
+			t.Fatalf("claimed %+v, want %+v", c, *msg)
 		}
-		w.token = token
-		w.expired, w.abandoned = false, false
+		msg.token = token
+		msg.expired, msg.abandoned = false, false
 	}
 }
 
-func (w *modelMessage) due() bool {
-	return w.state == delivery.StatePending && !w.later && (w.token == 0 || w.expired)
+func (msg *modelMessage) due() bool {
+	return msg.state == delivery.StatePending && !msg.later && (msg.token == 0 || msg.expired)
 }
 
-// drawToken returns the token of one of the last three claims. That claim may have lost its messages.
+// drawToken returns the token of one of the last three claims, chosen at random. Its messages may have been settled
+// or taken over since.
 func (m *model[Tx]) drawToken(t *rapid.T) int64 {
 	if len(m.tokens) == 0 {
 		t.Skip("nothing was claimed")
@@ -150,17 +154,17 @@ func (m *model[Tx]) drawToken(t *rapid.T) int64 {
 	return rapid.SampledFrom(m.tokens[max(0, len(m.tokens)-3):]).Draw(t, "token")
 }
 
-// drawIDs returns some of the messages.
-func (m *model[Tx]) drawIDs(t *rapid.T) (some []int64) {
+// drawIDs returns the ids of a random subset of the model's messages.
+func (m *model[Tx]) drawIDs(t *rapid.T) (ids []int64) {
 	for _, id := range slices.Sorted(maps.Keys(m.messages)) {
 		if rapid.Bool().Draw(t, fmt.Sprint("message ", id)) {
-			some = append(some, id)
+			ids = append(ids, id)
 		}
 	}
-	return some
+	return ids
 }
 
-// drawRenew renews a claim, or lets it expire as if its worker had crashed.
+// drawRenew either renews the leases of a claim, or makes them expire as if the worker had crashed.
 func (m *model[Tx]) drawRenew(t *rapid.T) {
 	token := m.drawToken(t)
 	crash := rapid.Bool().Draw(t, "crash")
@@ -169,9 +173,9 @@ func (m *model[Tx]) drawRenew(t *rapid.T) {
 		lease = instantLease
 	}
 	m.check("renew", m.db.Renew(t.Context(), token, lease))
-	for _, w := range m.messages {
-		if w.token == token {
-			w.expired = crash
+	for _, msg := range m.messages {
+		if msg.token == token {
+			msg.expired = crash
 		}
 	}
 }
@@ -180,8 +184,8 @@ func (m *model[Tx]) drawSettle(t *rapid.T) {
 	token := m.drawToken(t)
 	var outcomes []delivery.Outcome
 	var owned []int64
-	some := m.drawIDs(t)
-	for _, id := range some {
+	ids := m.drawIDs(t)
+	for _, id := range ids {
 		o := delivery.Outcome{
 			ID:     id,
 			Action: rapid.SampledFrom([]delivery.Action{delivery.Done, delivery.Retry, delivery.Bury, delivery.Release}).Draw(t, "action"),
@@ -189,28 +193,28 @@ func (m *model[Tx]) drawSettle(t *rapid.T) {
 			Abandoned: rapid.Bool().Draw(t, "abandoned"),
 		}
 		outcomes = append(outcomes, o)
-		w := m.messages[id]
-		if w.token != token {
+		msg := m.messages[id]
+		if msg.token != token {
 			continue
 		}
 		owned = append(owned, id)
-		w.token = 0
-		w.later = o.After > 0
+		msg.token = 0
+		msg.later = o.After > 0
 		switch o.Action {
 		case delivery.Done:
-			w.state = delivery.StateCompleted
+			msg.state = delivery.StateCompleted
 		case delivery.Retry:
-			w.history = append(w.history, fmt.Sprintf("failed %d: reason", w.attempts))
+			msg.history = append(msg.history, fmt.Sprintf("failed %d: reason", msg.attempts))
 		case delivery.Bury:
-			w.state = delivery.StateDead
-			w.history = append(w.history, fmt.Sprintf("dead %d: reason", w.attempts))
+			msg.state = delivery.StateDead
+			msg.history = append(msg.history, fmt.Sprintf("dead %d: reason", msg.attempts))
 		case delivery.Release:
-			w.attempts--
-			w.abandoned = o.Abandoned
+			msg.attempts--
+			msg.abandoned = o.Abandoned
 		}
 	}
 	m.transact(func(tx Tx) {
-		if held := m.holdIn(tx, token, some...); !slices.Equal(held, owned) {
+		if held := m.holdIn(tx, token, ids...); !slices.Equal(held, owned) {
 			t.Fatalf("held %v, want %v", held, owned)
 		}
 		m.check("settle", m.db.Settle(t.Context(), tx, token, outcomes))
@@ -218,84 +222,84 @@ func (m *model[Tx]) drawSettle(t *rapid.T) {
 }
 
 func (m *model[Tx]) drawRequeue(t *rapid.T) {
-	some := m.drawIDs(t)
-	n, err := m.db.Requeue(t.Context(), m.id, some, "repaired")
+	ids := m.drawIDs(t)
+	n, err := m.db.Requeue(t.Context(), m.id, ids, "repaired")
 	m.check("requeue", err)
-	m.requireChanged(n, some, func(w *modelMessage) bool {
-		if w.state != delivery.StateDead {
+	m.requireChanged(n, ids, func(msg *modelMessage) bool {
+		if msg.state != delivery.StateDead {
 			return false
 		}
-		w.restart("requeued: repaired")
+		msg.restart("requeued: repaired")
 		return true
 	})
 }
 
 func (m *model[Tx]) drawReplay(t *rapid.T) {
-	some := m.drawIDs(t)
-	n, err := m.db.Replay(t.Context(), m.id, some, "wrong")
+	ids := m.drawIDs(t)
+	n, err := m.db.Replay(t.Context(), m.id, ids, "wrong")
 	m.check("replay", err)
-	m.requireChanged(n, some, func(w *modelMessage) bool {
-		if w.state != delivery.StateCompleted || w.purged {
+	m.requireChanged(n, ids, func(msg *modelMessage) bool {
+		if msg.state != delivery.StateCompleted || msg.purged {
 			return false
 		}
-		w.restart("replayed: wrong")
+		msg.restart("replayed: wrong")
 		return true
 	})
 }
 
 // restart makes a dead or completed message due again, and adds event to its history.
-func (w *modelMessage) restart(event string) {
-	w.history = append(w.history, event)
-	w.state = delivery.StatePending
-	w.attempts = 0
-	w.token = 0
-	w.later, w.abandoned = false, false
+func (msg *modelMessage) restart(event string) {
+	msg.history = append(msg.history, event)
+	msg.state = delivery.StatePending
+	msg.attempts = 0
+	msg.token = 0
+	msg.later, msg.abandoned = false, false
 }
 
 func (m *model[Tx]) drawComplete(t *rapid.T) {
-	some := m.drawIDs(t)
-	n, err := m.db.Complete(t.Context(), m.id, some)
+	ids := m.drawIDs(t)
+	n, err := m.db.Complete(t.Context(), m.id, ids)
 	m.check("complete", err)
-	m.requireChanged(n, some, func(w *modelMessage) bool {
-		wasIncomplete := w.state != delivery.StateCompleted
-		w.state, w.token = delivery.StateCompleted, 0
+	m.requireChanged(n, ids, func(msg *modelMessage) bool {
+		wasIncomplete := msg.state != delivery.StateCompleted
+		msg.state, msg.token = delivery.StateCompleted, 0
 		return wasIncomplete
 	})
 }
 
 func (m *model[Tx]) drawPurge(*rapid.T) {
 	m.waitForClockTick()
-	m.requireChanged(m.purge(0, 100), slices.Collect(maps.Keys(m.messages)), func(w *modelMessage) bool {
-		if w.state != delivery.StateCompleted || w.purged {
+	m.requireChanged(m.purge(0, 100), slices.Collect(maps.Keys(m.messages)), func(msg *modelMessage) bool {
+		if msg.state != delivery.StateCompleted || msg.purged {
 			return false
 		}
-		w.purged, w.history = true, nil
+		msg.purged, msg.history = true, nil
 		return true
 	})
 }
 
-// requireChanged calls change for the model's messages with the ids in some. It requires that change returns true for
-// n of them, where n is the number that the database has reported as changed.
-func (m *model[Tx]) requireChanged(n int, some []int64, change func(*modelMessage) bool) {
+// requireChanged applies change to the model's messages with the given ids. change reports whether it has changed the
+// message. The number of changed messages must equal dbChanged, the number that the database has returned.
+func (m *model[Tx]) requireChanged(dbChanged int, ids []int64, change func(*modelMessage) bool) {
 	m.Helper()
 	want := 0
-	for _, id := range some {
+	for _, id := range ids {
 		if change(m.messages[id]) {
 			want++
 		}
 	}
-	if n != want {
-		m.Fatalf("%d messages have changed, want %d", n, want)
+	if dbChanged != want {
+		m.Fatalf("%d messages have changed, want %d", dbChanged, want)
 	}
 }
 
-// requireSame compares the database with the model: the numbers of pending and dead messages, and the state, attempts
-// and history of those that were attempted.
+// requireSame compares the database with the model. It compares the numbers of pending and dead messages. For each
+// such message that was attempted, it also compares the state, the number of attempts and the history.
 func (m *model[Tx]) requireSame() {
 	pending, dead := 0, 0
 	want := make(map[int64]string)
-	for id, w := range m.messages {
-		switch w.state {
+	for id, msg := range m.messages {
+		switch msg.state {
 		case delivery.StatePending:
 			pending++
 		case delivery.StateDead:
@@ -303,8 +307,8 @@ func (m *model[Tx]) requireSame() {
 		case delivery.StateCompleted:
 			continue
 		}
-		if w.attempts > 0 {
-			want[id] = fmt.Sprint(w.state, w.attempts, w.history)
+		if msg.attempts > 0 {
+			want[id] = fmt.Sprint(msg.state, msg.attempts, msg.history)
 		}
 	}
 	if s := m.status(); s.Pending != pending || s.Dead != dead {

@@ -9,6 +9,9 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
+// In these tests, q.queueOf(q.Name(), true) is a second queue, in which an operation must not find the messages of q.
+// The id 1<<40 belongs to no message.
+
 func exerciseRequeue[Tx any](q *queue[Tx]) {
 	pending := q.putNew(entry("a", 1))[0]
 	q.claim(1, longLease)
@@ -230,8 +233,8 @@ func exercisePurge[Tx any](q *queue[Tx]) {
 	}
 }
 
-// exercisePurgeFromCompletion requires that Purge counts a message's age from its latest completion. It must keep
-// messages that were just completed, even if they were stored, or completed for the first time, long ago.
+// exercisePurgeFromCompletion requires that Purge counts a message's age from its latest completion. Purge must keep a
+// message that was just completed, even if it was stored long ago, or was completed long ago and then replayed.
 func exercisePurgeFromCompletion[Tx any](q *queue[Tx]) {
 	replayed := q.putCompleted(entry("a", 1))
 	dead := q.putDead(entry("a", 2))
@@ -255,49 +258,50 @@ func exercisePurgeFromCompletion[Tx any](q *queue[Tx]) {
 	}
 }
 
-// repairer has the methods of a Database that "msgpath delivery" needs in addition to delivery.Operator.
+// repairer has the methods that the command "msgpath delivery" needs from a Database in addition to delivery.Operator.
 type repairer interface {
 	Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
 	Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
 	Completed(ctx context.Context, queue int64) (all, kept int64, err error)
 }
 
-// putInEachState stores a completed, a dead, a postponed, a failed, a leased and a due message, and returns their ids
-// in that order. It skips the test if the database is not a repairer.
+// putInEachState stores six messages: a completed one, a dead one, one that is postponed for an hour, one that has
+// failed and is retried in an hour, a leased one and a due one. It returns the database as a repairer, and the ids in
+// that order. It skips the test if the database does not implement repairer.
 func (q *queue[Tx]) putInEachState() (repairer, []int64) {
 	r, ok := q.db.(repairer)
 	if !ok {
 		q.Skip("the database has no Retry, Discard and Completed")
 	}
-	var all []int64
+	var ids []int64
 	for i, action := range []delivery.Action{delivery.Done, delivery.Bury, delivery.Release, delivery.Retry} {
 		outcome := delivery.Outcome{Action: action, After: time.Hour, Reason: "busy"}
-		all = append(all, q.putAndSettle(outcome, entry("a", i))...)
+		ids = append(ids, q.putAndSettle(outcome, entry("a", i))...)
 	}
-	all = append(all, q.putNew(entry("a", 4))...)
+	ids = append(ids, q.putNew(entry("a", 4))...)
 	q.claim(1, longLease)
 	due := entry("a", 5)
 	due.Reserve = true
-	return r, append(all, q.putNew(due)...)
+	return r, append(ids, q.putNew(due)...)
 }
 
 func exerciseRetry[Tx any](q *queue[Tx]) {
-	r, all := q.putInEachState()
-	for queue, want := range map[int64]int{q.clockID: 0, q.id: 2} {
-		if n, err := r.Retry(q.Context(), queue, all, "is back"); n != want || err != nil {
+	r, ids := q.putInEachState()
+	for queue, want := range map[int64]int{q.clockQueueID: 0, q.id: 2} {
+		if n, err := r.Retry(q.Context(), queue, ids, "is back"); n != want || err != nil {
 			q.Errorf("retried %d messages, want %d; %v", n, want, err)
 		}
 	}
 	if s, want := q.stuck(false)[0], []string{"failed 1: busy", "retried: is back"}; !slices.Equal(q.describeHistory(s.History), want) || s.Attempts != 1 {
 		q.Errorf("got %+v, want one attempt and the history %q", s, want)
 	}
-	if _, claimed := q.claim(10, longLease); !slices.Equal(sortedIDs(claimed), []int64{all[2], all[3], all[5]}) {
-		q.Errorf("claimed %v of %v", sortedIDs(claimed), all)
+	if _, claimed := q.claim(10, longLease); !slices.Equal(sortedIDs(claimed), []int64{ids[2], ids[3], ids[5]}) {
+		q.Errorf("claimed %v of %v", sortedIDs(claimed), ids)
 	}
 }
 
 func exerciseDiscard[Tx any](q *queue[Tx]) {
-	r, all := q.putInEachState()
+	r, ids := q.putInEachState()
 	requireCompleted := func(wantAll, wantKept int64) {
 		q.Helper()
 		if all, kept, err := r.Completed(q.Context(), q.id); all != wantAll || kept != wantKept || err != nil {
@@ -305,8 +309,8 @@ func exerciseDiscard[Tx any](q *queue[Tx]) {
 		}
 	}
 	requireCompleted(1, 1)
-	for queue, want := range map[int64]int{q.clockID: 0, q.id: 1} {
-		if n, err := r.Discard(q.Context(), queue, all, "malformed"); n != want || err != nil {
+	for queue, want := range map[int64]int{q.clockQueueID: 0, q.id: 1} {
+		if n, err := r.Discard(q.Context(), queue, ids, "malformed"); n != want || err != nil {
 			q.Errorf("discarded %d messages, want %d; %v", n, want, err)
 		}
 	}
