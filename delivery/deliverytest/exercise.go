@@ -266,7 +266,8 @@ func exerciseMany[Tx any](q *queue[Tx]) {
 	const n = 7000
 	all := entries(n + 1)
 	receipts := q.put(append(all[:n:n], all[:100]...)...)
-	ids, identities := make([]int64, n), make([]delivery.Identity, n+1)
+	ids := make([]int64, n)
+	identities := make([]delivery.Identity, n+1)
 	for i, r := range receipts {
 		if (r.Answer == delivery.Accepted) != (i < n) || r.ID != receipts[i%n].ID {
 			q.Fatalf("entry %d has receipt %+v", i, r)

@@ -57,7 +57,8 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 			m.queue = newQueue(t, q.backend, q.db, fmt.Sprint(q.Name(), runs))
 		} else {
 			old := passedRuns[0]
-			m.queue, passedRuns = old.queue, passedRuns[1:]
+			m.queue = old.queue
+			passedRuns = passedRuns[1:]
 			m.T = t
 			m.forceComplete(m.id, slices.Collect(maps.Keys(old.messages))...)
 			m.waitForClockTick()
@@ -66,7 +67,9 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.drawPut, "claim": m.drawClaim, "renew": m.drawRenew, "settle": m.drawSettle,
 			"operate": func(t *rapid.T) {
-				rapid.SampledFrom([]func(*rapid.T){m.drawRequeue, m.drawReplay, m.drawComplete, m.drawPurge}).Draw(t, "operation")(t)
+				commands := []func(*rapid.T){m.drawRequeue, m.drawReplay, m.drawComplete, m.drawPurge}
+				command := rapid.SampledFrom(commands).Draw(t, "operation")
+				command(t)
 			},
 			"": func(*rapid.T) { m.requireSame() },
 		})
@@ -273,7 +276,8 @@ func (m *model[Tx]) drawPurge(*rapid.T) {
 		if msg.state != delivery.StateCompleted || msg.purged {
 			return false
 		}
-		msg.purged, msg.history = true, nil
+		msg.purged = true
+		msg.history = nil
 		return true
 	})
 }

@@ -292,7 +292,9 @@ func exerciseRetry[Tx any](q *queue[Tx]) {
 			q.Errorf("retried %d messages, want %d; %v", n, want, err)
 		}
 	}
-	if s, want := q.stuck(false)[0], []string{"failed 1: busy", "retried: is back"}; !slices.Equal(q.describeHistory(s.History), want) || s.Attempts != 1 {
+	s := q.stuck(false)[0]
+	want := []string{"failed 1: busy", "retried: is back"}
+	if !slices.Equal(q.describeHistory(s.History), want) || s.Attempts != 1 {
 		q.Errorf("got %+v, want one attempt and the history %q", s, want)
 	}
 	if _, claimed := q.claim(10, longLease); !slices.Equal(sortedIDs(claimed), []int64{ids[2], ids[3], ids[5]}) {
