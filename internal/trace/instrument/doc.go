@@ -5,7 +5,7 @@
 //   - Calls of the recorder are inserted into the functions listed in [Events], methods that look like those of
 //     a codec or a hash, the function named by --per, package testing and the loops over b.N.
 //   - Package runtime gets the recorder itself, a memmove that counts copies and an allocator that counts
-//     allocations. Its garbage collector does not empty sync.Pools during a benchmark.
+//     allocations. Its garbage collector does not empty sync.Pools during a benchmark, unless 1 GiB or more is live.
 //   - The user's own packages embed their source text. They are those of the main module, of the
 //     workspace, and of modules that are replaced by a local directory.
 //   - Package os gets the code that creates the trace file. A program without package os writes no trace.
@@ -27,8 +27,8 @@
 // user's UnmarshalJSON is a separate event. The writes to one hash or compressor are one event, and so are the
 // updates of one CRC. For FNV and Adler-32, each write is an event.
 //
-// A small function gets a shell, a wrapper that holds the probe and can still be inlined; see package shell. A
-// function gets no shell if it is generic, has a function literal or reads its call stack, or if format 3 counted
-// it and it produces no bytes. Such a function may allocate once more than in an ordinary build, so only the bytes
-// of its allocations are checked, and not their number.
+// A small function gets a shell, a wrapper that holds the probe and can still be inlined; see package shell. Some
+// get none, such as one that is generic, has a function literal or reads its call stack, or that format 3 counted and
+// that produces no bytes. A small function without a shell may allocate once more than in an ordinary build, so only
+// the bytes of its allocations are checked, and not their number.
 package instrument
