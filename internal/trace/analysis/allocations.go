@@ -8,12 +8,12 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
-// setSteadyAllocations separates the allocations that every message makes from those that depend
-// on scheduling and garbage collection: a pool's misses, the growth of a reused buffer or of a
-// map that outlives the messages, a goroutine that has to wait.
+// setSteadyAllocations sets Steady and SteadyBytes of the run's allocation chains. Steady allocations are those that
+// every message makes. The others depend on scheduling and garbage collection: a pool misses, a reused buffer or a map
+// that outlives the messages grows, or a goroutine has to wait.
 func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
-	type place struct{ site, allocator, how string }
-	places := make(map[place][]*Chain) // a place merges all callers, because they may vary between runs too
+	type place struct{ site, allocator, innermostSymbol string }
+	places := make(map[place][]*Chain) // merges all callers of a place, because callers may vary between runs
 	for i := range r.Chains {
 		if c := &r.Chains[i]; c.kind() == event.Alloc && !c.Startup {
 			at := place{c.Frames[c.Site].source, c.Frames[c.allocatorIndex()].source, c.Frames[0].Symbol}
@@ -21,7 +21,8 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 		}
 	}
 	for _, chains := range places {
-		// Where the line's rate is not a whole number, a caller whose own rate is whole still counts in full.
+		// If the place's allocations per message are not a whole number, treat the chains whose own rate is whole as a
+		// separate group, so that they still count in full.
 		groups := [][]*Chain{chains}
 		if !rule.IsWholeRate(totalCount(chains) / messages) {
 			groups = [][]*Chain{nil, nil}
@@ -81,8 +82,8 @@ func (c *Chain) growsContainer() bool {
 	})
 }
 
-// isOwnAllocation reports whether own code allocates, by itself or through the standard library.
-// It excludes functions that tracing has kept from being inlined, whose values might otherwise be on the stack.
+// isOwnAllocation reports whether the user's own code allocates, by itself or through the standard library. It excludes
+// fixed-size allocations in functions that tracing has kept from being inlined, which might otherwise be on the stack.
 func (c *Chain) isOwnAllocation(inlinable map[string]bool) bool {
 	fixedSize := c.allocatorIndex() == 0 || c.Frames[0].Symbol == "runtime.newobject" || c.Frames[0].Symbol == "runtime.makeslice"
 	if fixedSize && inlinable[plainSymbol(c.Frames[c.allocatorIndex()])] {

@@ -10,21 +10,25 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
-// estimateMessages returns how many messages a run without declared messages may have had, or 0, and marks the work
-// before them as start-up. Most stacks run once per message, so the estimate is a count shared by stacks that handle
-// many bytes. If there are several such counts, it takes the smallest, because the others come from loops.
+// estimateMessages estimates the number of messages in a run that has neither a benchmark nor --per, or returns 0.
+// It marks the chains that ended before the messages, or that ran rarely, as start-up work.
+//
+// Most stacks run once per message, so the estimate is a count shared by stacks that handle many bytes. If there are
+// several such counts, it takes the smallest, because the others come from loops.
 func estimateMessages(chains []Chain) int {
 	frequent := slices.DeleteFunc(groupChains(chains), func(g chainGroup) bool { return !rule.MayRunPerMessage(g.count) })
-	for _, prefer := range []func(chainGroup) bool{
+	// Narrow the groups down by each preference in turn, unless that would leave none.
+	for _, isPreferred := range []func(chainGroup) bool{
 		func(g chainGroup) bool { return !g.isCopy() },
 		func(g chainGroup) bool { return !g.chains[0].Library },
 		func(g chainGroup) bool { return !g.isCopy() || g.chains[0].isDirectCopy() },
 	} {
-		if slices.ContainsFunc(frequent, prefer) {
-			frequent = slices.DeleteFunc(frequent, func(g chainGroup) bool { return !prefer(g) })
+		if slices.ContainsFunc(frequent, isPreferred) {
+			frequent = slices.DeleteFunc(frequent, func(g chainGroup) bool { return !isPreferred(g) })
 		}
 	}
 	slices.SortStableFunc(frequent, func(a, b chainGroup) int { return cmp.Compare(a.count, b.count) })
+	// A cluster sums up groups that ran about equally often.
 	type cluster struct {
 		minCount, count, bytes float64
 		firstClock             uint64
@@ -51,8 +55,8 @@ func estimateMessages(chains []Chain) int {
 	return int(min(clusters[at].count, math.MaxInt32))
 }
 
-// suggestPer returns up to three functions for --per: those under which most bytes are
-// processed. Among functions with equal bytes, it prefers the innermost.
+// suggestPer returns up to three functions to suggest for --per: those that process the most bytes, counting their
+// callees. Among functions with equal bytes, it prefers the innermost.
 func suggestPer(chains []Chain) []string {
 	type score struct {
 		bytes float64

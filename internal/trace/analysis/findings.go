@@ -10,52 +10,54 @@ import (
 // findings collects the redundant work of one run.
 type findings struct {
 	all   []Finding
-	index map[Finding]int // position in all, by the finding with its numbers at 0
+	index map[Finding]int // position in all; the keys have Count, Bytes, Seconds and SameGoroutine set to 0
 }
 
-// add adds the numbers to the finding f. Repeats at the same two lines are one finding, whichever line ran first.
-func (all *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64) {
+// add adds the numbers to the totals of finding f. Repeats between the same two source lines are one finding,
+// whichever line ran first.
+func (found *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64) {
 	swapped := f
 	swapped.At, swapped.Other = f.Other, f.At
-	i, known := all.index[f]
+	i, known := found.index[f]
 	if !known && f.Kind == Repeated {
-		i, known = all.index[swapped]
+		i, known = found.index[swapped]
 	}
 	if !known {
-		i = len(all.all)
-		all.index[f] = i
-		all.all = append(all.all, f)
+		i = len(found.all)
+		found.index[f] = i
+		found.all = append(found.all, f)
 	}
-	sum := &all.all[i]
+	sum := &found.all[i]
 	sum.Count += count
 	sum.Bytes += bytes
 	sum.Seconds += seconds
 	sum.SameGoroutine += sameGoroutine
 }
 
-// findingsOf returns the redundant work of a run. repeatsWindow is the run's window if the recorder knew
-// where each message began. Otherwise it is nil, and repeats are not looked for.
+// findingsOf returns the redundant work of a run. repeatsWindow holds the run's counters, which are searched for
+// repeated work. It is nil if the recorder did not know where each message began, and then there is no such search.
 func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 	found := findings{index: make(map[Finding]int)}
 	for _, c := range r.Chains {
 		if c.kind() != event.Decode || c.Startup {
 			continue
 		}
-		if field := f.notes.fields.of(c.Frames); field != "" {
+		if field := f.notes.onlyFields.of(c.Frames); field != "" {
 			found.add(Finding{Kind: OneField, Event: c.Event, Codec: c.Codec, At: c.Frames[c.Site].Location, Field: field}, c.Count, c.Bytes, c.Seconds, 0)
 		}
 	}
 	if repeatsWindow != nil {
-		recurs := make(map[string]bool)
+		recurringKeys := make(map[string]bool)
 		for _, c := range r.Chains {
 			if !c.Startup && !c.isCost() {
-				recurs[c.key()] = true
+				recurringKeys[c.key()] = true
 			}
 		}
 		repeats := slices.DeleteFunc(slices.Clone(repeatsWindow.counters), func(c counter) bool {
-			return c.earlier == nil || f.resolve(c.stack) == nil || f.resolve(c.earlier) == nil || !recurs[c.stack.chain.key()]
+			return c.earlier == nil || f.resolve(c.stack) == nil || f.resolve(c.earlier) == nil ||
+				!recurringKeys[c.stack.chain.key()]
 		})
-		// The more frequent order of two lines decides which of them is At.
+		// If two lines repeat each other's work in both orders, the more frequent order decides which line is At.
 		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) })
 		for _, c := range repeats {
 			later, earlier := c.stack.chain, c.earlier.chain
@@ -71,7 +73,7 @@ func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 			at, other := later.Frames[later.librarySite], earlier.Frames[earlier.librarySite]
 			if finding.At == finding.Other && at.source != other.source {
 				finding.At, finding.Other = at.Location, other.Location
-				finding.Library = true // within one call of a library
+				finding.Library = true // both events happen within a single call into a library
 			}
 			found.add(finding, c.events, c.bytes, c.nanos/1e9, map[bool]float64{true: c.events}[c.sameGoroutine])
 		}
@@ -89,8 +91,9 @@ func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 	return all
 }
 
-// leadsOnlyTo reports whether the work of c is done for events of kind, and not for events of other. The innermost
-// caller in c that also appears in a chain of either kind decides.
+// leadsOnlyTo reports whether c's work is done for events of kind and not for events of other, such as a hash that is
+// computed for verifying and not for signing. It finds the innermost caller in c that also appears in a chain of
+// either kind, and checks that this caller appears in no chain of kind other.
 func leadsOnlyTo(c *Chain, kind, other event.Kind, chains []Chain) bool {
 	leadsTo := func(f Frame, k event.Kind) bool {
 		return slices.ContainsFunc(chains, func(c Chain) bool {
@@ -98,15 +101,15 @@ func leadsOnlyTo(c *Chain, kind, other event.Kind, chains []Chain) bool {
 		})
 	}
 	for _, f := range c.Frames[1:] {
-		if first, second := leadsTo(f, kind), leadsTo(f, other); first || second {
-			return !second
+		if leadsToKind, leadsToOther := leadsTo(f, kind), leadsTo(f, other); leadsToKind || leadsToOther {
+			return !leadsToOther
 		}
 	}
 	return false
 }
 
-// divergingLines returns the innermost lines of own code in which two chains differ, because a shared helper is
-// not where the work is repeated.
+// divergingLines returns the innermost lines of the user's own code at which two chains differ. If both chains go
+// through the same line of a helper, the lines to report are the two calls of that helper.
 func divergingLines(a, b *Chain) (Location, Location) {
 	own := func(c *Chain) []Frame {
 		return slices.DeleteFunc(slices.Clone(c.Frames[c.Site:]), func(f Frame) bool { return !f.Own && !c.Library })

@@ -41,7 +41,7 @@ func TestTraceFrames(t *testing.T) {
 }
 
 func TestLibraryIn(t *testing.T) {
-	b := build{main: "relay"}
+	b := build{mainModule: "relay"}
 	for _, test := range [][3]string{ // directory, standard library, package
 		{"/go/src/sync", "/go/src/", "sync"},
 		{"/cache/pkg/mod/example.org/x@v1.2.0/iter", "/go/src/", "example.org/x/iter"},
@@ -52,7 +52,7 @@ func TestLibraryIn(t *testing.T) {
 		{"relay/topic", "", ""},
 		{"/src/relay", "", ""},
 	} {
-		if got := b.libraryIn(test[0], test[1]); got != test[2] {
+		if got := b.libraryPackageIn(test[0], test[1]); got != test[2] {
 			t.Errorf("%q: got %q", test, got)
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// dropWrappingHashes excludes the types that have the methods of a hash and pass their input on to another hash. The
-// inner hashes count in their place, so that a second inner hash is noticed. Call it before any stack is resolved.
+// dropWrappingHashes excludes the events of types that have the methods of a hash and pass their input on to another
+// hash. The inner hashes count instead, so that a type that feeds two of them shows two events. Call it before any
+// call of resolve.
 func (f *file) dropWrappingHashes() {
 	wrapping := make(map[string]bool) // by type
 	for _, s := range f.stacks {
@@ -31,14 +32,15 @@ func (f *file) dropWrappingHashes() {
 	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return wraps(key[0], key[1]) })
 }
 
-// isHashByShape reports whether a function is a hash that no event names, and that is recognized by its methods.
+// isHashByShape reports whether symbol is a method of a hash that was recognized by its methods, rather than
+// listed in instrument/events.txt or --event.
 func (f *file) isHashByShape(kind, symbol string) bool {
-	return event.Of(kind) == event.Hash && f.notes.rolesSinceFour[[2]string{kind, symbol}]
+	return event.Of(kind) == event.Hash && f.notes.rolesSinceFormat4[[2]string{kind, symbol}]
 }
 
-// movesHashState reports whether a copy saves or restores the state of a hash, as a reused HMAC does twice for
+// copiesHashState reports whether a copy saves or restores the state of a hash, as a reused HMAC does twice for
 // each message.
-func (f *file) movesHashState(c *Chain) bool {
+func (f *file) copiesHashState(c *Chain) bool {
 	return c.isMemmove && slices.ContainsFunc(c.Frames, func(frame Frame) bool {
 		symbol := plainSymbol(frame)
 		switch path.Ext(symbol) {

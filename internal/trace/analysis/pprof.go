@@ -7,9 +7,10 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// WriteProfile writes the totals of traces by call stack, for go tool pprof. Start-up work is
-// left out where messages are declared. Each event has a count and bytes as sample types of its
-// own; the first two types add up all but the costs. The samples have the labels event, codec and run.
+// WriteProfile writes the totals of traces by call stack, for go tool pprof. Start-up work is left out, unless the
+// run's number of messages is only an estimate. Each kind of event has two sample types, its count and its bytes.
+// The first two sample types are the sums over all kinds except allocations and system calls. The samples have the
+// labels event, codec and run.
 func WriteProfile(w io.Writer, traces []*Trace) error {
 	p := &profile.Profile{
 		SampleType:        []*profile.ValueType{{Type: "events", Unit: "count"}, {Type: "bytes", Unit: "bytes"}},

@@ -28,12 +28,12 @@ func (f *file) analyze() *Trace {
 			t.Runs = append(t.Runs, f.iterationRun(r))
 		}
 	}
-	calls := slices.IndexFunc(f.windowsInOrder, func(w *window) bool { return w.kind == recorder.CallsWindow })
+	callsIndex := slices.IndexFunc(f.windowsInOrder, func(w *window) bool { return w.kind == recorder.CallsWindow })
 	switch {
 	case len(t.Runs) > 0:
 		t.Per = ""
-	case calls >= 0:
-		t.Runs = []Run{f.perCallRun(f.windowsInOrder[0], f.windowsInOrder[calls])}
+	case callsIndex >= 0:
+		t.Runs = []Run{f.perCallRun(f.windowsInOrder[0], f.windowsInOrder[callsIndex])}
 	case n.per != "":
 		t.Runs = []Run{{Path: Messages, Unit: Call, Invalid: n.per + ", which --per names, was never called: send the program some messages"}}
 	default:
@@ -68,7 +68,7 @@ func (f *file) analyze() *Trace {
 	for _, added := range t.Unmatched {
 		t.Limitations = append(t.Limitations, "Not traced: "+added+" is in no package of this program.")
 	}
-	n.addGaps(t, activityOf(t.Runs))
+	n.addUntracedCode(t, activityOf(t.Runs))
 	return t
 }
 
@@ -89,7 +89,7 @@ func shortName(pkg string) string {
 	return path.Base(path.Dir(pkg))
 }
 
-// iterationRun returns the Run for a benchmark's result: its last call, which go test reports.
+// iterationRun returns the Run for the last call of a benchmark function, which is the call that go test reports.
 func (f *file) iterationRun(result result) Run {
 	r := Run{Path: asWord(cmp.Or(strings.TrimPrefix(result.name, "Benchmark"), result.name)), Unit: Iteration}
 	if slices.ContainsFunc(result.runs, func(run benchmarkRun) bool { return run.outcome == recorder.RunFailed }) {
@@ -110,28 +110,28 @@ func (f *file) iterationRun(result result) Run {
 	r.CPU = run.window.cpu
 	r.Chains = f.chainsOf(run.window)
 	r.Counted = f.countedEvents(run.window)
-	loopTurns := run.endClock - run.window.startClock // turns of the loop over b.N; 0 if that loop is not instrumented
+	loopIterations := run.endClock - run.window.startClock // of the loop over b.N; 0 if it is not instrumented
 	repeatsWindow := run.window
-	if loopTurns+1 < run.iterations {
+	if loopIterations+1 < run.iterations {
 		repeatsWindow = nil
 	}
 	switch {
-	case last == 0 || probe.window == nil: // b.Loop
+	case last == 0 || probe.window == nil: // b.Loop: there is no run with b.N = 1 to compare with
 		r.markEarlyAsStartup(run.window.startClock, math.Inf(1))
 	case repeatsWindow != nil:
-		r.separateConstantWork(f.chainsOf(probe.window), run.window.startClock+rule.EndOfWorkerSetUp(loopTurns))
+		r.separateConstantWork(f.chainsOf(probe.window), run.window.startClock+rule.EndOfWorkerSetUp(loopIterations))
 		r.markEarlyAsStartup(run.window.startClock, float64(r.Messages))
-	case loopTurns == 0:
+	case loopIterations == 0:
 		r.separateConstantWork(f.chainsOf(probe.window), 0)
-	} // otherwise each turn handles a batch, and the run with b.N = 1 has done a whole batch
+	} // otherwise each iteration handles a batch of messages, and even the run with b.N = 1 has done a whole batch
 	r.setSteady(float64(r.Messages), float64(run.declaredSize))
 	r.Findings = f.findingsOf(&r, repeatsWindow)
 	return r
 }
 
-// separateConstantWork marks the work that does not grow with b.N as start-up: set-up and clean-up inside of
-// the benchmark's timer. probe is the run with b.N = 1, which go test always begins with. Set-up
-// that each worker repeats, such as a handshake, is taken to have ended before setUpEndClock.
+// separateConstantWork marks the work that does not grow with b.N as start-up: set-up and clean-up while the
+// benchmark's timer runs. probe has the chains of the run with b.N = 1, which go test always begins with. Set-up that
+// each worker repeats, such as a handshake, is assumed to end before the recorder's message clock is at setUpEndClock.
 func (r *Run) separateConstantWork(probe []Chain, setUpEndClock uint64) {
 	probeByKey := make(map[string]Chain)
 	for _, c := range probe {
@@ -143,18 +143,18 @@ func (r *Run) separateConstantWork(probe []Chain, setUpEndClock uint64) {
 		inProbe := probeByKey[c.key()]
 		c.growsWithN = rule.Grows(inProbe.total(), c.total(), n)
 		isWorkerSetUp := c.lastClock < setUpEndClock && inProbe.Count > 0 && !c.growsWithN
-		constant := rule.WarmUpEvents(inProbe.total(), c.total(), n)
+		warmUpCount := rule.WarmUpEvents(inProbe.total(), c.total(), n)
 		switch {
 		case isWorkerSetUp || rule.DoesNotGrow(inProbe.total(), c.total(), n):
 			c.Startup = true
-		case constant > 0:
+		case warmUpCount > 0:
 			setUp := *c
-			share := constant / c.Count
-			setUp.Count = constant
+			share := warmUpCount / c.Count
+			setUp.Count = warmUpCount
 			setUp.Bytes = math.Round(share * c.Bytes)
 			setUp.Seconds = share * c.Seconds
 			setUp.Startup = true
-			c.Count -= constant
+			c.Count -= warmUpCount
 			c.Bytes -= setUp.Bytes
 			c.Seconds -= setUp.Seconds
 			r.Chains = append(r.Chains, setUp)
@@ -162,20 +162,21 @@ func (r *Run) separateConstantWork(probe []Chain, setUpEndClock uint64) {
 	}
 }
 
-// markEarlyAsStartup marks the chains that ended early as start-up. startClock is the clock when the messages began.
-// It spares a chain that ended before any message but ran at least minScaledCount times, perhaps once per message.
-func (r *Run) markEarlyAsStartup(startClock uint64, minScaledCount float64) {
+// markEarlyAsStartup marks the chains that stopped running early in the run as start-up. startClock is the recorder's
+// message clock when the messages began. A chain that ended before the first message is not marked if it ran at least
+// minPreparationCount times, because it may have prepared each message in advance.
+func (r *Run) markEarlyAsStartup(startClock uint64, minPreparationCount float64) {
 	for i, c := range r.Chains {
 		endedEarly := r.Messages > 1 && c.lastClock < startClock+uint64(rule.EndOfStartUp(r.Messages))
-		ranForEach := c.growsWithN || c.lastClock <= startClock && c.Count >= minScaledCount
-		if endedEarly && !ranForEach {
+		ranPerMessage := c.growsWithN || c.lastClock <= startClock && c.Count >= minPreparationCount
+		if endedEarly && !ranPerMessage {
 			r.Chains[i].Startup = true
 		}
 	}
 }
 
-// perCallRun returns the run whose messages are the calls of the function named by --per. before is the window that
-// precedes the first call.
+// perCallRun returns the run whose messages are the calls of the function named by --per. before has the events
+// that precede the first call, and calls has the later ones.
 func (f *file) perCallRun(before, calls *window) Run {
 	r := Run{Path: Messages, Unit: Call, Messages: int(min(max(f.header[recorder.HeaderCalls], 1), math.MaxInt32)), Counted: f.countedEvents(calls), CPU: calls.cpu, Chains: f.chainsOf(calls)}
 	r.markEarlyAsStartup(calls.startClock, math.Inf(1))
@@ -190,7 +191,7 @@ func (f *file) perCallRun(before, calls *window) Run {
 	return r
 }
 
-// undeclaredRun returns the run of a program that declares no message.
+// undeclaredRun returns the run of a program that has neither a benchmark nor --per to say what one message is.
 func (f *file) undeclaredRun(process *window) Run {
 	r := Run{
 		Path: Messages, Unit: Estimate, Counted: f.countedEvents(process),

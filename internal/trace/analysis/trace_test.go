@@ -78,7 +78,7 @@ func TestEventsOfEarlierBuilds(t *testing.T) {
 	n.parse("added\tdecode=main.F\nadded\tdecode=x.G\nuntraced\tdecode=x.G\tis in no package of this program\n")
 	added, unmatched := n.addedEvents()
 	var trace Trace
-	n.addGaps(&trace, activity{})
+	n.addUntracedCode(&trace, activity{})
 	if gaps := trace.Limitations; !slices.Equal(added, []string{"decode=main.F", "decode=x.G"}) || len(unmatched) > 0 || len(gaps) != 1 {
 		t.Errorf("added %q, unmatched %q, gaps %q", added, unmatched, gaps)
 	}

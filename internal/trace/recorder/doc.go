@@ -13,7 +13,8 @@
 // Memory is bounded: [MaxSize] for the file, and about 4 MiB for tables. An event that finds no room
 // is counted as lost. format.go describes the file.
 //
-// An event is one decode, encode, hash, copy or similar work on some bytes. A counter is the record that adds up the
-// events of one call stack in one window, which is a period of the run. A repeat is an event that redoes earlier work
-// on the same message. Own code is the source of the traced program's own modules.
+// An event is one decode, encode, hash, copy or similar work on some bytes. A window is a period of the run whose
+// events are counted together. A counter is the record that adds up the events of one call stack in one window.
+// A message is one iteration of a benchmark, or one call of the function named by --per. A repeat is an event that
+// redoes earlier work on the same message. Own code is the source of the traced program's own modules.
 package recorder

@@ -7,9 +7,9 @@ const growthBytes = 32 << 10
 
 var (
 	words       []uint64 // the mapped trace file; nil before Start
-	backedWords uint64   // how many of words the file is long enough for
-	descriptor  uintptr
-	locked      uint64 // the spin lock for appending; see acquire
+	usableWords uint64   // number of elements of words that are safe to touch, because the file is that long
+	traceFD     uintptr
+	appendLock  uint64 // a spin lock; see acquire
 	zeros       [growthBytes]byte
 	earlyNotes  []string // notes from packages that are initialized before Start
 	onlyTotals  bool
@@ -19,14 +19,14 @@ var (
 // most of the cost of recording. Call it before [Start].
 func OnlyTotals() { onlyTotals = true }
 
-// Start begins to record into memory, which must be zero and aligned. The first size bytes are
-// usable, and writing to fd makes more of them usable. Events below minBytes are ignored. cpu
-// returns the CPU time of the process in nanoseconds, and exit is called when the process exits.
+// Start begins to record into memory, which must be zeroed and aligned. The first size bytes are usable, and the
+// recorder makes more of them usable by writing to the file fd. Events below minBytes are ignored. cpu returns the
+// CPU time of the process in nanoseconds, and exit is called when the process exits.
 func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, exit func()) {
 	copy(memory, Magic)
 	words = unsafe.Slice((*uint64)(unsafe.Pointer(&memory[0])), len(memory)/8)
-	backedWords = uint64(size / 8)
-	descriptor = fd
+	usableWords = uint64(size / 8)
+	traceFD = fd
 	minEventBytes = minBytes
 	cpuTime = cpu
 	words[HeaderOrder] = 1
@@ -44,7 +44,7 @@ func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, 
 	}
 	resume()
 	onExit(exit)
-	onExit(chargeCPU) // exit hooks run in reverse order, so this one runs first
+	onExit(updateWindowCPU) // exit hooks run in reverse order, so this one runs first
 }
 
 // Used returns how many bytes of the memory hold the trace.
@@ -59,7 +59,7 @@ func Note(text string) {
 	writeRecord(NoteRecord, nil, text)
 }
 
-// writeRecord is appendRecord for callers on a goroutine's stack, and takes the lock. It counts a failure as lost.
+// writeRecord switches to the system stack, takes the lock and calls appendRecord. A failure increments HeaderLost.
 func writeRecord(kind uint64, numbers []uint64, text string) (at uint64) {
 	systemstack(func() {
 		acquire()
@@ -75,14 +75,15 @@ func writeRecord(kind uint64, numbers []uint64, text string) (at uint64) {
 // acquire takes the spin lock for appending. The holder is on the system stack and is never
 // preempted, so the wait is short.
 func acquire() {
-	for !swapIf(&locked, 0, 1) {
+	for !swapIf(&appendLock, 0, 1) {
 		yield()
 	}
 }
 
-func release() { store(&locked, 0) }
+func release() { store(&appendLock, 0) }
 
-// appendRecord returns the index of a new record, or 0 if there is no room. It needs the lock.
+// appendRecord appends a record with two texts and returns its index, or 0 if there is no room. The caller must hold
+// appendLock.
 func appendRecord(kind uint64, numbers []uint64, first, second string) uint64 {
 	first, second = first[:min(len(first), MaxText)], second[:min(len(second), MaxText)]
 	at := words[HeaderUsed]
@@ -101,18 +102,18 @@ func appendRecord(kind uint64, numbers []uint64, first, second string) uint64 {
 	return at
 }
 
-// reserve makes the words below end usable, and reports whether it could. It extends the file by writing zeros
-// instead of truncating: on a full disk, touching a hole of the mapping would kill the program.
+// reserve makes words[:end] usable, and reports whether it could. It extends the file by writing zeros. Truncate would
+// leave a hole, and on a full disk, touching a hole through the mapping would kill the program.
 func reserve(end uint64) bool {
 	if end > uint64(len(words)) {
 		return false
 	}
-	for backedWords < end {
-		n := writeTo(descriptor, zeros[:])
+	for usableWords < end {
+		n := writeTo(traceFD, zeros[:])
 		if n <= 0 {
 			return false
 		}
-		backedWords += uint64(n) / 8
+		usableWords += uint64(n) / 8
 	}
 	return true
 }

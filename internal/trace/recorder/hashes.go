@@ -1,7 +1,8 @@
 package recorder
 
-// An openHash adds up the pieces (see pieces.go) of a hash that is recognized only by its methods. Package instrument
-// adds no field of WholeWords words to such a hash, so the goroutine keeps these words by the hash's address.
+// An openHash tracks a hash that a goroutine is feeding, so that its pieces (calls of Write) add up to one event. It is
+// for hashes that are recognized only by their methods. Package instrument adds no field for the totals (see pieces.go)
+// to such a type, so the goroutine keeps the totals and finds them by the hash's address.
 //
 // The address alone does not tell one use from the next, because code in the hash's package needs neither Sum
 // nor Reset, and a local variable has the same address in each call:
@@ -12,22 +13,22 @@ package recorder
 //
 // So an event also ends when the hash is back in the state that it had before the first piece.
 type openHash struct {
-	owner      uint64 // identityOf the hash
-	message    uint64 // local.message when the event began
-	initial    uint64 // fingerprint of the hash's own memory before the first piece
-	hasChanged bool   // a piece has changed that memory; never true if the hash keeps its state behind a pointer
-	whole      [WholeWords]uint64
+	identity     uint64 // identityOf the hash
+	message      uint64 // local.message when the event began
+	initialState uint64 // fingerprintTarget of the hash before the first piece
+	hasChanged   bool   // a piece has changed that fingerprint; never true if the hash keeps its state behind a pointer
+	whole        [WholeWords]uint64
 }
 
-// WholeOf returns the words in which the goroutine adds up the pieces of a hash for its current
-// message. hash is a pointer, or nil for a hash without an address. If the goroutine feeds more hashes
-// in turn than local.hashes has room for, each piece of the additional hashes is an event.
+// WholeOf returns the running totals of a hash for the goroutine's current message, to pass to [BeginPiece]. hash is
+// a pointer, or nil if the hash's address is not available. If the goroutine alternates between more hashes than
+// local.hashes has room for, each piece of the additional hashes counts as an event.
 func WholeOf(hash any) *[WholeWords]uint64 {
-	g, owner := goroutine(), identityOf(hash)
-	h, isOpen := g.hashOf(owner)
-	isReused := isOpen && h.hasChanged && h.whole[wholeBusy] == 0 && fingerprintTarget(hash) == h.initial
+	g, identity := goroutine(), identityOf(hash)
+	h, isOpen := g.hashOf(identity)
+	isReused := isOpen && h.hasChanged && h.whole[wholeBusy] == 0 && fingerprintTarget(hash) == h.initialState
 	if !isOpen || isReused {
-		*h = openHash{owner: owner, message: g.message, initial: fingerprintTarget(hash)}
+		*h = openHash{identity: identity, message: g.message, initialState: fingerprintTarget(hash)}
 	}
 	return &h.whole
 }
@@ -35,20 +36,20 @@ func WholeOf(hash any) *[WholeWords]uint64 {
 // Fed notes whether a piece has changed a hash that was passed to [WholeOf]. Call it after [EndPiece].
 func Fed(hash any) {
 	if h, isOpen := goroutine().hashOf(identityOf(hash)); isOpen && !h.hasChanged {
-		h.hasChanged = fingerprintTarget(hash) != h.initial
+		h.hasChanged = fingerprintTarget(hash) != h.initialState
 	}
 }
 
-// hashOf returns the open hash of owner, or else the element of g.hashes to overwrite with it.
-func (g *local) hashOf(owner uint64) (_ *openHash, isOpen bool) {
+// hashOf returns the open hash with the given identity. If there is none, it returns the element of g.hashes to reuse.
+func (g *local) hashOf(identity uint64) (_ *openHash, isOpen bool) {
 	spare := &g.hashes[0]
 	for i := range g.hashes {
 		switch h := &g.hashes[i]; {
 		case h.message != g.message || h.whole[wholeBytes]|h.whole[wholeBusy] == 0:
 			spare = h
-		case h.owner == owner:
+		case h.identity == identity:
 			return h, true
-		case spare.whole[wholeBusy] != 0: // spare is inside a method, so it wraps owner's hash and should be kept
+		case spare.whole[wholeBusy] != 0: // keep spare: one of its methods is running, so it wraps the requested hash
 			spare = h
 		}
 	}

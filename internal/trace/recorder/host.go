@@ -13,8 +13,8 @@ import (
 	"unsafe"
 )
 
-// This file is what the recorder needs from its host, written with the standard library so
-// that the recorder can be vetted and tested. A traced program has instrument/inject instead.
+// This file has what the recorder needs from its host, the package that it is compiled into. It uses the standard
+// library, so that the recorder can be vetted and tested. In a traced program, instrument/inject replaces it.
 
 func load(p *uint64) uint64                { return atomic.LoadUint64(p) }
 func store(p *uint64, v uint64)            { atomic.StoreUint64(p, v) }
@@ -25,8 +25,8 @@ func swapIf(p *uint64, old, v uint64) bool { return atomic.CompareAndSwapUint64(
 func yield()      { runtime.Gosched() }
 func reschedule() { runtime.Gosched() }
 
-// systemstack runs f where it is not preempted, and where its own copies are not counted.
-// It has the name of the runtime's function, because the compiler requires that one to be called directly.
+// systemstack runs f without preemption, and without counting the copies that f makes. It has the name of the
+// runtime's function, because the compiler does not allow a call of runtime.systemstack to be indirect.
 func systemstack(f func()) { f() }
 
 var epoch = time.Now().Add(-time.Second)
@@ -45,7 +45,7 @@ func movesAreCounted() bool { return true }
 // countAllocations makes the allocator call [Allocate], and reports whether it could.
 func countAllocations() bool { return true }
 
-// callerFile returns the file from which its caller was called, as [frameAt] names it.
+// callerFile returns the file of its caller's caller, as [frameAt] names it.
 func callerFile() string {
 	_, file, _, _ := runtime.Caller(2)
 	return file
@@ -83,7 +83,7 @@ func goroutine() *local {
 
 var seed = maphash.MakeSeed()
 
-// fingerprint adds all of data to a key.
+// fingerprint returns a hash of key and all of data.
 func fingerprint(key uint64, data []byte) uint64 { return mix(key, maphash.Bytes(seed, data)) }
 
 // fingerprintValue implements [Key].
@@ -111,8 +111,8 @@ func fingerprintTarget(pointer any) uint64 {
 	return fingerprint(0, unsafe.Slice((*byte)(v.UnsafePointer()), v.Type().Elem().Size()))
 }
 
-// identityOf returns a number for the target of a pointer that stays the same when the goroutine's
-// stack moves, and 0 for nil.
+// identityOf returns a number that identifies the target of a pointer, and 0 for nil. Unlike an address, the number
+// stays the same when the goroutine's stack moves.
 func identityOf(pointer any) uint64 {
 	if pointer == nil {
 		return 0

@@ -2,12 +2,13 @@ package recorder
 
 import "unsafe"
 
-// recentWork remembers which stack last did some work. An entry has the high bits of the work's key above
-// stackBits, and the stack's index below. Collisions overwrite, which only loses findings. [work.advancesCursor]
-// keeps lengths in the same table, and [EndUpdate] keeps counters.
+// recentWork is a hash table for finding repeats: events that redo earlier work on the same message. It maps the key
+// of some work to the stack that last did it. The low indexBits bits of an entry are the index of the StackRecord, and
+// the other bits are those of the key. A collision overwrites the entry, so at worst a repeat is missed.
+// [work.isShrinkingTail] keeps lengths in the same table, and [EndUpdate] keeps indexes of counters.
 var recentWork [1 << 14]uint64
 
-const stackBits = 23 // enough for an index into MaxSize
+const indexBits = 23 // enough for the index of any word in a trace of MaxSize bytes
 
 // work is a finished event that may repeat an earlier one.
 type work struct {
@@ -17,9 +18,10 @@ type work struct {
 	nanos   int64
 }
 
-// keys returns the keys under which recentWork has an earlier event that w repeats. Both must share the message, the
-// input, and either the goroutine or the address. A goroutine outside of any message is taken to work on the latest.
-func (w work) keys(input uint64) (sameGoroutine, sameMemory uint64) {
+// keys returns the two keys of w in recentWork. input is the fingerprint of w's input. An event repeats an earlier one
+// if both have the same message and input, and either the same goroutine or the same address. A goroutine that has
+// not begun a message is assumed to work on the latest message.
+func (w work) keys(input uint64) (goroutineKey, addressKey uint64) {
 	g := goroutine()
 	message := g.message
 	if message == 0 {
@@ -35,18 +37,18 @@ func (w work) remember(input uint64) {
 		return
 	}
 	stack := words[w.counter+CounterStack]
-	sameGoroutine, sameMemory := w.keys(input)
-	store(recentEntry(sameGoroutine), sameGoroutine>>stackBits<<stackBits|stack)
-	store(recentEntry(sameMemory), sameMemory>>stackBits<<stackBits|stack)
+	goroutineKey, addressKey := w.keys(input)
+	store(recentEntry(goroutineKey), goroutineKey>>indexBits<<indexBits|stack)
+	store(recentEntry(addressKey), addressKey>>indexBits<<indexBits|stack)
 }
 
 // countIfRepeat reports whether the work was done before, and counts it as a repeat if so.
 func (w work) countIfRepeat(input uint64) bool {
 	stack, window := words[w.counter+CounterStack], load(&words[w.counter+CounterWindow])
-	sameGoroutine, sameMemory := w.keys(input)
-	earlier := recall(sameGoroutine)<<1 | 1
+	goroutineKey, addressKey := w.keys(input)
+	earlier := recentIndex(goroutineKey)<<1 | 1
 	if earlier == 1 {
-		earlier = recall(sameMemory) << 1
+		earlier = recentIndex(addressKey) << 1
 	}
 	// Outside of a message, equal work at the same stack is more likely a second, equal message than a repeat.
 	if earlier == 0 || earlier>>1 == stack && goroutine().message == 0 {
@@ -68,8 +70,8 @@ func (w work) countIfRepeat(input uint64) bool {
 	return true
 }
 
-// advancesCursor reports whether the input is the tail of a large buffer of which the same stack has already had a
-// longer tail:
+// isShrinkingTail reports whether the input is the tail of a large buffer, and the same stack has already processed
+// a longer tail of that buffer, as in this loop:
 //
 //	for len(rest) > 0 {
 //		rest = sample.Unmarshal(rest)
@@ -77,9 +79,9 @@ func (w work) countIfRepeat(input uint64) bool {
 //
 // Each call reads only the start of its input, so fingerprints of all of them would take quadratic time.
 // The first call is still fingerprinted, so a repeat of the whole loop is found.
-func (w work) advancesCursor() bool {
+func (w work) isShrinkingTail() bool {
 	const (
-		largeInput = 4 << 10 // bytes; a fingerprint of fewer costs less than counting the event
+		largeInput = 4 << 10 // bytes; fingerprinting a smaller input costs less than counting the event
 		lengthBits = 40
 	)
 	if w.bytes < largeInput {
@@ -97,10 +99,10 @@ func (w work) advancesCursor() bool {
 
 func recentEntry(key uint64) *uint64 { return &recentWork[key%uint64(len(recentWork))] }
 
-// recall returns the stack or counter that recentWork has for key, or 0.
-func recall(key uint64) uint64 {
-	if e := load(recentEntry(key)); e>>stackBits == key>>stackBits {
-		return e & (1<<stackBits - 1)
+// recentIndex returns the index of the stack or counter that recentWork has for key, or 0.
+func recentIndex(key uint64) uint64 {
+	if e := load(recentEntry(key)); e>>indexBits == key>>indexBits {
+		return e & (1<<indexBits - 1)
 	}
 	return 0
 }

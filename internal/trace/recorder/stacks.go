@@ -1,17 +1,17 @@
 package recorder
 
 const (
-	maxDepth  = 96      // frames of a stack, without inlined calls
-	slotCount = 1 << 18 // size of the hash table for stacks, program counters, and the pairs of stacks of repeats
+	maxDepth  = 96      // most frames in a stack, not counting inlined calls
+	slotCount = 1 << 18 // size of slots
 	maxProbes = 64
 )
 
-// slot maps a key to the counter that was last used for it.
+// slot maps a key to the counter (the index of a CounterRecord) that was last used for it.
 type slot struct{ key, counter uint64 }
 
 var (
-	slots     [slotCount]slot
-	slotsUsed uint64 // written under the lock
+	slots     [slotCount]slot // hash table of stacks, program counters, and the two stacks of each repeat of work
+	slotsUsed uint64          // written under appendLock
 )
 
 // Move counts a copy of n bytes by the current goroutine. It runs on the system stack.
@@ -23,8 +23,8 @@ func Move(n int) {
 
 // Allocate counts a heap allocation of n bytes by the current goroutine. It runs on the system stack.
 //
-// Allocations have far more call stacks than all other events. When the trace fills up, the window
-// stops counting allocations, so that the other events get the remaining room and stay complete.
+// Allocations have far more call stacks than all other events. When the trace fills up, the recorder stops counting
+// allocations in the current window, so that the other events get the remaining room and stay complete.
 func Allocate(n int) {
 	window := load(&recording)
 	if window == 0 || load(&words[window+WindowAllocations]) == 0 {
@@ -37,7 +37,7 @@ func Allocate(n int) {
 	}
 }
 
-// counterHere is counterOfStack for callers on a goroutine's stack.
+// counterHere calls counterOfStack on the system stack.
 func counterHere(label, variant string) (counter uint64) {
 	systemstack(func() { counter = counterOfStack(label, variant) })
 	return counter
@@ -57,7 +57,7 @@ func counterOfStack(label, variant string) uint64 {
 		return counter
 	}
 	acquire()
-	if slotsUsed > slotCount/8 { // a recursive descent has a stack for each path through its tree
+	if slotsUsed > slotCount/8 { // save slots: a recursive descent has a different stack for each path through its tree
 		pcs = withoutRecursion(pcs)
 		key = keyOf(pcs, variant)
 	}
@@ -88,7 +88,8 @@ func cachedCounter(key, window uint64) uint64 {
 	return 0
 }
 
-// ensureCounter is like cachedCounter, but creates a missing counter. It needs the lock.
+// ensureCounter is like cachedCounter, but creates a missing counter. earlier is the value for CounterEarlier.
+// The caller must hold appendLock.
 func ensureCounter(key, stack, window, earlier uint64) uint64 {
 	if counter := cachedCounter(key, window); counter != 0 {
 		return counter
@@ -117,7 +118,7 @@ func ensureCounter(key, stack, window, earlier uint64) uint64 {
 }
 
 // appendFrames appends the frames of program counters that are new to the trace, and reports whether they fit. Names
-// are resolved here because the executable may be gone when the trace is read. It needs the lock.
+// are resolved here because the executable may be gone when the trace is read. The caller must hold appendLock.
 func appendFrames(pcs []uint64) bool {
 	for _, pc := range pcs {
 		key := mix(mix(0, ^pc), pc) | 1
@@ -145,7 +146,7 @@ func appendFrames(pcs []uint64) bool {
 	return true
 }
 
-// slotFor returns the slot that has a key or is free for it, or nil if the table is too full.
+// slotFor returns the slot that holds key, or else a free slot for key. It returns nil if the table is too full.
 func slotFor(key uint64) *slot {
 	for i := range uint64(maxProbes) {
 		s := &slots[(key>>32+i)%slotCount]
@@ -202,8 +203,8 @@ func count(counter uint64, events, bytes int) {
 	}
 }
 
-// addTime adds the duration of work on some bytes to a counter. Work that takes more than 8 times as
-// long as usual has mostly waited, so its duration is capped.
+// addTime adds nanos, the duration of work on the given number of bytes, to a counter. It caps nanos at 8 times the
+// usual duration, because a call that took longer has mostly been waiting.
 func addTime(counter uint64, bytes int, nanos int64) {
 	events, totalNanos := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
 	if events > 16 && totalNanos > 0 {

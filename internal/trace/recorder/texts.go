@@ -1,12 +1,12 @@
 package recorder
 
-// A traced program carries its own source, and the trace gets the lines that are in its call
-// stacks. The source may be edited or gone by the time the trace is read.
+// A traced program embeds its own source, and the recorder copies the lines that appear in call stacks into the trace.
+// The source files may be edited or gone by the time the trace is read.
 
 // ownFile is a source file of the program's own modules.
 type ownFile struct{ name, text string }
 
-var ownFiles []ownFile // written under the lock
+var ownFiles []ownFile // written under appendLock
 
 // maxLineBytes is how much of a source line the trace keeps.
 const maxLineBytes = 400
@@ -24,7 +24,7 @@ func OwnFile(text string) (name string) {
 	return name
 }
 
-// lineOf returns the text of a line, or "" if it is not in an own file. It needs the lock.
+// lineOf returns the text of a line, or "" if the line is not in ownFiles. The caller must hold appendLock.
 func lineOf(file string, line int) string {
 	for _, f := range ownFiles {
 		if f.name != file {

@@ -3,22 +3,23 @@ package recorder
 // never is a minimum size that no event reaches.
 const never = int(^uint(0) >> 1)
 
+// The state of the windows. A window is a period whose events are counted together.
 var (
-	currentWindow   uint64 // index of the open window's record; 0 between benchmarks
-	recording       uint64 // currentWindow, but 0 while a benchmark's timer is stopped
-	phase           uint64 // the kind of the latest window
-	candidateWindow uint64 // window of a benchmark's last run, until that run is reported or another one follows
-	callsOpen       uint64 // 1 once a CallsWindow has been opened
-	cpuTime         func() int64
-	cpuSince        int64 // cpuTime when recording resumed or chargeCPU last ran
+	currentWindow     uint64 // index of the open window's record; 0 between benchmarks
+	recording         uint64 // currentWindow, but 0 while a benchmark's timer is stopped
+	phase             uint64 // the kind of the latest window, such as BenchmarkWindow
+	unreportedWindow  uint64 // window of a benchmark's latest run, until Result reports it or another run follows
+	callsWindowOpened uint64 // 1 once a CallsWindow has been opened
+	cpuTime           func() int64
+	cpuAtLastUpdate   int64 // result of cpuTime at the last resume or updateWindowCPU
 
 	allocationsCounted uint64 // 1 if the allocator calls Allocate
 
 	minEventBytes = never
-	minimumMove   = never // minEventBytes while copies are being recorded; memmove reads it
+	minimumMove   = never // memmove reports copies of at least this size: minEventBytes while recording them
 )
 
-// openWindow begins a window: a period whose events are counted together.
+// openWindow begins a window of the given kind. name is that of the benchmark, if there is one.
 func openWindow(kind uint64, name string) {
 	store(&phase, kind)
 	window := writeRecord(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0, allocationsCounted}, name)
@@ -27,7 +28,7 @@ func openWindow(kind uint64, name string) {
 
 func resume() {
 	if window := load(&currentWindow); window != 0 && load(&recording) != window {
-		cpuSince = cpuTime()
+		cpuAtLastUpdate = cpuTime()
 		if !onlyTotals {
 			minimumMove = minEventBytes
 		}
@@ -36,21 +37,21 @@ func resume() {
 }
 
 func pause() {
-	chargeCPU()
+	updateWindowCPU()
 	minimumMove = never
 	store(&recording, 0)
 }
 
-func chargeCPU() {
+func updateWindowCPU() {
 	if window := load(&recording); window != 0 {
 		now := cpuTime()
-		add(&words[window+WindowCPU], uint64(now-cpuSince))
-		cpuSince = now
+		add(&words[window+WindowCPU], uint64(now-cpuAtLastUpdate))
+		cpuAtLastUpdate = now
 	}
 }
 
-// Call begins a message at the start of the function named by --per. Pass its result to
-// [Return]. In a benchmark, iterations are the messages, and calls are not.
+// Call begins a message, and is called on entry to the function named by --per. Pass its result to [Return]. It does
+// nothing in a benchmark, whose messages are its iterations.
 func Call() (outer uint64) {
 	g := goroutine()
 	outer = g.message
@@ -61,26 +62,26 @@ func Call() (outer uint64) {
 	if add(&words[HeaderCalls], 1) == 1 {
 		openWindow(CallsWindow, "")
 		resume()
-		store(&callsOpen, 1)
+		store(&callsWindowOpened, 1)
 	}
-	for load(&callsOpen) == 0 { // a concurrent first call is opening the window
+	for load(&callsWindowOpened) == 0 { // a concurrent first call is opening the window
 		reschedule()
 	}
 	return outer
 }
 
-// Return ends the goroutine's message, and goes back to the message outer, which [Call] has returned.
+// Return ends the goroutine's message and restores the previous one. outer is the result of [Call].
 func Return(outer uint64) { goroutine().message = outer }
 
-// Iteration begins a message of a benchmark.
+// Iteration begins a message, and is called at the start of each iteration of a benchmark.
 func Iteration() {
 	if load(&phase) == BenchmarkWindow {
 		goroutine().message = add(&words[HeaderClock], 1)
 	}
 }
 
-// isBenchmark reports whether the recorder has started and name is that of a benchmark to record. That excludes the
-// root of all benchmarks, and the unnamed ones of testing.Benchmark.
+// isBenchmark reports whether the recorder has started and name is that of a benchmark to record. It is false for the
+// root testing.B, which runs all other benchmarks, and for the unnamed benchmarks of testing.Benchmark.
 func isBenchmark(name string) bool {
 	const prefix = "Benchmark"
 	return words != nil && len(name) >= len(prefix) && name[:len(prefix)] == prefix
@@ -93,8 +94,8 @@ func ResetTimer(name string, running bool) {
 		if load(&phase) == BenchmarkWindow {
 			discardWindow(load(&currentWindow))
 		}
-		discardWindow(candidateWindow)
-		candidateWindow = 0
+		discardWindow(unreportedWindow)
+		unreportedWindow = 0
 		openWindow(BenchmarkWindow, name)
 		SetTimer(name, running)
 	}
@@ -131,8 +132,8 @@ func EndRun(name string, iterations int, bytes int64, failed, skipped bool) {
 	}
 	pause()
 	writeRecord(RunRecord, []uint64{load(&currentWindow), uint64(iterations), outcome, load(&words[HeaderClock]), uint64(max(bytes, 0))}, name)
-	if iterations > 1 { // the first run is kept, to tell set-up from the iterations
-		candidateWindow = load(&currentWindow)
+	if iterations > 1 { // never discard the run with b.N = 1: the analysis needs it to tell set-up from iterations
+		unreportedWindow = load(&currentWindow)
 	}
 	store(&currentWindow, 0)
 }
@@ -140,7 +141,7 @@ func EndRun(name string, iterations int, bytes int64, failed, skipped bool) {
 // Result marks a benchmark's last run as the one that go test reports.
 func Result(name string) {
 	if isBenchmark(name) {
-		candidateWindow = 0
+		unreportedWindow = 0
 		writeRecord(ResultRecord, nil, name)
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
-// The linker sets these.
+// The linker sets these variables with -X.
 var (
 	MinBytes  = "64"
 	LinkNotes string // notes for the trace, one per line
 	Idle      string // if not empty, the program writes no trace, whatever its environment
 )
 
-// TotalsVariable names the environment variable with which msgpath check traces unit tests. If it is not empty,
+// TotalsVariable names the environment variable that msgpath check sets to trace unit tests. If it is not empty,
 // the program counts events of one byte and more, and only as totals; see [recorder.OnlyTotals].
 const TotalsVariable = "MSGPATH_TRACE_TOTALS"
 
@@ -32,8 +32,8 @@ func Open(build string) {
 	if dir == "off" {
 		return
 	}
-	announce := dir == ""
-	if announce {
+	printsHint := dir == ""
+	if printsHint {
 		if dir, _ = os.Getwd(); dir == "" { // an absolute path, because the program may change its directory
 			dir = "."
 		}
@@ -51,7 +51,7 @@ func Open(build string) {
 	}
 	if os.Getenv(TotalsVariable) != "" {
 		MinBytes = "1"
-		LinkNotes += "per\t\n" // the later note wins, so no function declares messages
+		LinkNotes += "per\t\n" // overrides an earlier "per" note, so that the trace names no function for --per
 		recorder.OnlyTotals()
 	}
 	minBytes := 0
@@ -64,14 +64,14 @@ func Open(build string) {
 		if !mapped {
 			_, _ = traceFile.WriteAt(memory[:recorder.Used()], 0) // a reader notices a short file
 		}
-		if announce {
+		if printsHint {
 			_, _ = os.Stderr.WriteString("msgpath: to see this run: msgpath trace report " + name + "\n")
 		}
 	})
 }
 
-// createTrace sets traceFile to a new file, and returns its name. It adds a number to a name that is taken, because
-// in a container every start has the same PID.
+// createTrace sets traceFile to the new file base.trace, and returns its name. If that name is taken, it adds a number.
+// The PID in base is not unique, because in a container every start has the same PID.
 func createTrace(base string) (name string, err error) {
 	name = base + ".trace"
 	for i := int64(2); ; i++ {
