@@ -20,7 +20,8 @@ func (f *file) addFormatThree(t *Trace) {
 	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return f.notes.rolesSinceFormat4[key] })
 	maps.DeleteFunc(f.notes.generated, func(name string, _ bool) bool { return f.notes.generatedSinceFormat4[name] })
 	for _, s := range f.stacks {
-		s.chain, s.isExcluded = nil, false
+		s.chain = nil
+		s.isExcluded = false
 	}
 	for i, old := range f.analyze().Runs {
 		if r := &t.Runs[i]; !slices.EqualFunc(r.Chains, old.Chains, isSameWork) {

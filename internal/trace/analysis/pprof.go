@@ -19,7 +19,8 @@ func WriteProfile(w io.Writer, traces []*Trace) error {
 	for _, event := range allEvents {
 		p.SampleType = append(p.SampleType, &profile.ValueType{Type: event + "_count", Unit: "count"}, &profile.ValueType{Type: event + "_bytes", Unit: "bytes"})
 	}
-	locations, functions := make(map[Frame]*profile.Location), make(map[[2]string]*profile.Function)
+	locations := make(map[Frame]*profile.Location)
+	functions := make(map[[2]string]*profile.Function)
 	locate := func(f Frame) *profile.Location {
 		name := [2]string{unescape(f.Symbol), f.File}
 		if functions[name] == nil {

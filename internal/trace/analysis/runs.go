@@ -197,7 +197,8 @@ func (f *file) undeclaredRun(process *window) Run {
 		Path: Messages, Unit: Estimate, Counted: f.countedEvents(process),
 		CPU: process.cpu, Chains: f.chainsOf(process),
 	}
-	if r.Estimated = estimateMessages(r.Chains); r.Estimated > 0 {
+	r.Estimated = estimateMessages(r.Chains)
+	if r.Estimated > 0 {
 		r.setSteady(float64(r.Estimated), 0)
 	} else {
 		r.dropEnclosing()

@@ -96,7 +96,8 @@ func appendRecord(kind uint64, numbers []uint64, first, second string) uint64 {
 	copy(words[at+1:], numbers)
 	if end > textStart {
 		text := unsafe.Slice((*byte)(unsafe.Pointer(&words[textStart])), len(first)+len(second))
-		copy(text[copy(text, first):], second)
+		copy(text, first)
+		copy(text[len(first):], second)
 	}
 	store(&words[HeaderUsed], end) // a reader sees whole records only
 	return at

@@ -24,7 +24,8 @@ type openHash struct {
 // a pointer, or nil if the hash's address is not available. If the goroutine alternates between more hashes than
 // local.hashes has room for, each piece of the additional hashes counts as an event.
 func WholeOf(hash any) *[WholeWords]uint64 {
-	g, identity := goroutine(), identityOf(hash)
+	g := goroutine()
+	identity := identityOf(hash)
 	h, isOpen := g.hashOf(identity)
 	isReused := isOpen && h.hasChanged && h.whole[wholeBusy] == 0 && fingerprintTarget(hash) == h.initialState
 	if !isOpen || isReused {

@@ -44,7 +44,8 @@ func (w work) remember(input uint64) {
 
 // countIfRepeat reports whether the work was done before, and counts it as a repeat if so.
 func (w work) countIfRepeat(input uint64) bool {
-	stack, window := words[w.counter+CounterStack], load(&words[w.counter+CounterWindow])
+	stack := words[w.counter+CounterStack]
+	window := load(&words[w.counter+CounterWindow])
 	goroutineKey, addressKey := w.keys(input)
 	earlier := recentIndex(goroutineKey)<<1 | 1
 	if earlier == 1 {

@@ -206,7 +206,8 @@ func count(counter uint64, events, bytes int) {
 // addTime adds nanos, the duration of work on the given number of bytes, to a counter. It caps nanos at 8 times the
 // usual duration, because a call that took longer has mostly been waiting.
 func addTime(counter uint64, bytes int, nanos int64) {
-	events, totalNanos := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
+	events := load(&words[counter+CounterEvents])
+	totalNanos := float64(load(&words[counter+CounterNanos]))
 	if events > 16 && totalNanos > 0 {
 		nanosPerByte := totalNanos / float64(max(1, load(&words[counter+CounterBytes])))
 		usual := max(totalNanos/float64(events), nanosPerByte*float64(bytes))

@@ -35,7 +35,8 @@ func lineOf(file string, line int) string {
 			if i < len(f.text) && f.text[i] != '\n' {
 				continue
 			}
-			if line--; line == 0 {
+			line--
+			if line == 0 {
 				return f.text[start:min(i, start+maxLineBytes)]
 			}
 			start = i + 1
