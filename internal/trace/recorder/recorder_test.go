@@ -21,7 +21,8 @@ func start(t *testing.T, size int) {
 
 func startWith(t *testing.T, size, usable int, fd uintptr) {
 	t.Helper()
-	words, currentWindow, recording, phase, unreportedWindow, callsWindowOpened, slotsUsed, exitHooks = nil, 0, 0, 0, 0, 0, 0, nil
+	words, currentWindow, recording, phase, unreportedWindow, callsWindowOpened, slotsUsed, exitHooks =
+		nil, 0, 0, 0, 0, 0, 0, nil
 	clear(slots[:])
 	clear(recentWork[:])
 	locals.Clear()
