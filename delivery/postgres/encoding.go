@@ -7,10 +7,12 @@ import (
 	"unicode"
 )
 
-// storableTexts returns error texts in a form that the database can store: unchanged, or all escaped to ASCII if the
-// database's encoding rejects one of them. That also depends on the driver and the connection, so storableTexts sends
-// the texts to the server through try, which must not abort the caller's transaction. An error of try that is not
-// about the encoding is ignored, and left for the caller's write to report.
+// storableTexts returns texts, which are error messages, in a form that the database can store. If the database's
+// encoding rejects any of them, all are escaped to ASCII. Otherwise they are unchanged.
+//
+// What is rejected also depends on the driver and the connection, so storableTexts finds out by sending the texts to
+// the server through try. A statement that fails in try must not abort the caller's transaction. An error that is not
+// about the encoding is ignored here, and left for the caller to meet when it stores the texts.
 func storableTexts(texts []string, try func(statement) error) []string {
 	escaped := make([]string, len(texts))
 	for i, text := range texts {

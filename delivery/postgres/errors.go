@@ -19,7 +19,7 @@ const (
 	codeUnknownStatement     = "26000"
 	codeDuplicateStatement   = "42P05"
 	codeLockTimeout          = "55P03"
-	codeLeaseLost            = "MP001" // raised by delivery_take
+	codeLeaseLost            = "MP001" // raised by the SQL function delivery_take if the claim no longer has the message
 )
 
 var (
@@ -41,14 +41,14 @@ func sqlState(err error) string {
 	return ""
 }
 
-// explainedError marks an error that explain has wrapped, so that explain does not wrap it again.
+// explainedError marks an error that explainError has wrapped, so that it is not wrapped twice.
 type explainedError struct{ error }
 
 func (e explainedError) Unwrap() error { return e.error }
 
-// explain wraps a serialization failure or a deadlock in delivery.ErrGaveWay, and adds the remedy to the errors that
-// prepared statements cause behind PgBouncer. It returns other errors unchanged.
-func explain(err error) error {
+// explainError wraps a serialization failure or a deadlock in delivery.ErrGaveWay. To an error that prepared statements
+// cause behind PgBouncer, it adds advice on the settings to change. It returns other errors unchanged.
+func explainError(err error) error {
 	if _, done := errors.AsType[explainedError](err); done {
 		return err
 	}

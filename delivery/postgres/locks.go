@@ -10,14 +10,15 @@ import (
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 )
 
-// blocksOthersSQL asks whether a session waits for the transaction that holds the messages $2 of the claim $1.
+// blocksOthersSQL asks whether any session waits for a lock of a handler's transaction. $1 is the token of the claim
+// that has leased the handler's messages, and $2 has their ids.
 //
-// That transaction has locked or deleted the messages' rows, so their xmax is its id. The process id that its
-// connection reports would be wrong behind a pooler.
+// The transaction has locked or deleted the messages' rows, so the query finds its id in their xmax. The process id
+// that the handler's connection reports cannot be used, because it is wrong behind a pooler.
 //
-// The answer is false while the server executes a statement of the transaction or makes it wait for a lock, because
-// the others are then not stuck on its handler. The answer is also false if its last statement was less than $3 ago:
-// handlers that queue for one row each hold it only briefly, however long they have waited.
+// The answer is false while a statement of the transaction runs or waits for a lock, because the others are then
+// waiting for the server and not for the handler's Go code. The answer is also false if the last statement was less
+// than $3 ago. That spares a handler which has waited long for a contended row, and will hold it only briefly.
 const blocksOthersSQL = `SELECT EXISTS (SELECT FROM delivery_work w
 	JOIN pg_catalog.pg_locks holder ON holder.transactionid = w.xmax AND holder.granted
 	JOIN pg_catalog.pg_locks waiter ON NOT waiter.granted
@@ -27,8 +28,8 @@ const blocksOthersSQL = `SELECT EXISTS (SELECT FROM delivery_work w
 			WHERE a.pid = holder.pid AND (a.state = 'active' AND a.wait_event_type IS DISTINCT FROM 'Client'
 				OR a.state_change > clock_timestamp() - $3::interval)))`
 
-// blocksOthers reports whether others wait for a lock of t, and t has run no statement for the duration idle. It asks
-// on a new connection, because the pool is full and the handler may be using the connection of t.
+// blocksOthers reports whether other sessions wait for a lock of t, and t has run no statement for the duration idle.
+// It asks on a new connection, because the pool is full and the handler may be using the connection of t.
 func (d *store[Tx]) blocksOthers(
 	ctx context.Context, t handling.Transaction, idle time.Duration,
 ) (blocks bool, err error) {

@@ -7,16 +7,16 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// pgx has two families of constructors, and the application may have used either. A Config must be passed to the
-// family that made it: NewWithConfig and ConnectConfig panic for a Config from New2 or Connect2. pgx does not yet
+// The application may have used pgx's classic constructors, or New2 and Connect2. The functions below must use the
+// same kind, because NewWithConfig and ConnectConfig panic for a Config from New2 or Connect2. pgx does not yet
 // promise that New2 and Connect2 are stable, so check this file whenever pgx is updated.
 
-// poolOfOneLike returns a new, empty pool of size 1 with the other settings and the hooks of pool.
+// poolOfOneLike returns a new, empty pool that has the settings and hooks of pool, but at most one connection.
 func poolOfOneLike(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Pool, error) {
 	config := pool.Config() // a deep copy
 	if options := config.New2Options; options != nil {
 		options.MaxConns = 1
-		// A nil would keep the connection string's value.
+		// Use pointers to 0, because nil would keep the values from the connection string.
 		options.MinConns, options.MinIdleConns = new(int32(0)), new(int32(0))
 		return pgxpool.New2(ctx, config.ConnString(), *options)
 	}

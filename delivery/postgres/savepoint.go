@@ -9,22 +9,23 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// transaction is a pgx.Tx in which handlers write one after another.
-type transaction struct {
+// outerTx is the pgx.Tx that pgxClient.transact begins. Several handlers may write in it, one after another, each
+// within a savepoint.
+type outerTx struct {
 	pgx.Tx
 	lastSavepoint  string // name of the savepoint that a handler set last, or ""
 	committedEarly bool   // a handler has executed COMMIT, so each further statement commits by itself
 }
 
-// savepoint implements client. The savepoint is set with the first statement of write, so
-// that a handler without statements costs nothing.
+// savepoint implements client. SAVEPOINT is sent only when write runs its first statement, so a handler that runs no
+// statement costs no round trip.
 func (pgxClient) savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) error) (err error) {
-	t, ok := tx.(*transaction)
+	t, ok := tx.(*outerTx)
 	if !ok { // the application's own transaction, or a savepoint within a savepoint
 		return pgx.BeginFunc(ctx, tx, write)
 	}
 	s := &savepointTx{handlerTx: handlerTx{t.Tx}, ctx: ctx, outer: t}
-	returned := false
+	returned := false // stays false if write panics
 	defer func() {
 		status := t.Conn().PgConn().TxStatus() // 'I' outside a transaction, 'E' in a failed one
 		if status == 'I' && !t.committedEarly {
@@ -50,16 +51,16 @@ func (pgxClient) savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) er
 // savepointTx is the pgx.Tx that a handler gets in a shared transaction. It sets its savepoint on first use.
 type savepointTx struct {
 	handlerTx
-	ctx   context.Context // used by ensureSet, whatever context the handler gives its statements
-	outer *transaction
+	ctx   context.Context // ensureSet uses this context, not that of the handler's statement
+	outer *outerTx
 	name  string // name of the savepoint; "" until it is set
 }
 
 // takeSetupSQL returns the statements that set the savepoint, which the caller must send. Later calls return nil.
 //
-// The statements also release the previous handler's savepoint, which saves a round trip. The two savepoints have
-// different names: if the statements never reach the server, a rollback must fail instead of undoing the previous
-// handler's work too.
+// The statements also release the previous handler's savepoint, which saves a round trip. The new savepoint gets a
+// different name than the previous one, in case the statements never reach the server. ROLLBACK TO SAVEPOINT then
+// fails, whereas with the same name it would undo the previous handler's work too.
 func (s *savepointTx) takeSetupSQL() []string {
 	if s.name != "" {
 		return nil
@@ -86,9 +87,9 @@ func (s *savepointTx) ensureSet() error {
 	return nil
 }
 
-// Exec implements pgx.Tx. A statement that the connection has prepared is sent in one batch with SAVEPOINT.
-// Other statements are not: pgx would prepare them before the savepoint is set, and an error
-// at that point would abort the whole transaction.
+// Exec implements pgx.Tx. If the savepoint is not yet set and the connection has already prepared sql, Exec sends
+// SAVEPOINT and sql in one batch. An unprepared statement is not batched: pgx would prepare it before the savepoint is
+// set, and an error at that point would abort the whole transaction.
 func (s *savepointTx) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.CommandTag, err error) {
 	known := knownStatements(s.Tx.Conn())
 	if s.name != "" || !known[sql] || ctx.Err() != nil || !batchable(args) {
@@ -126,10 +127,11 @@ func batchable(args []any) bool {
 	return true
 }
 
-// maxKnownStatements is less than the number of statements that a connection keeps prepared.
+// maxKnownStatements limits the set of knownStatements. It is below the size of pgx's cache of prepared statements,
+// which is 512 per connection by default.
 const maxKnownStatements = 256
 
-// knownStatements returns the set of statements that have succeeded on conn, and that Exec takes to be prepared.
+// knownStatements returns the set of statements that have succeeded on conn. Exec assumes that they are prepared.
 func knownStatements(conn *pgx.Conn) map[string]bool {
 	data := conn.PgConn().CustomData()
 	known, ok := data["msgpath/delivery"].(map[string]bool)

@@ -20,9 +20,10 @@ const findSchemaSQL = `SELECT schemaname::text FROM pg_catalog.pg_tables
 // objectNamePattern matches the names of this package's tables and functions in a statement.
 var objectNamePattern = regexp.MustCompile(`\bdelivery_\w+`)
 
-func quote(name string) string { return pgx.Identifier{name}.Sanitize() }
+func quoteIdentifier(name string) string { return pgx.Identifier{name}.Sanitize() }
 
-// findSchema sets d.schema, unless it is set already. Without Options.Schema, it stays nil until the tables exist.
+// findSchema stores the schema of the tables in d.schema, unless it is known already. If Options.Schema is empty,
+// d.schema stays nil until the tables exist.
 func (d *store[Tx]) findSchema(query func(statement) error) error {
 	if d.schema.Load() != nil {
 		return nil
@@ -37,12 +38,12 @@ func (d *store[Tx]) findSchema(query func(statement) error) error {
 		}
 	}
 	if name != "" {
-		d.schema.CompareAndSwap(nil, new(quote(name)))
+		d.schema.CompareAndSwap(nil, new(quoteIdentifier(name)))
 	}
 	return nil
 }
 
-// findSchemaInOwnTx is locate in a transaction of its own.
+// findSchemaInOwnTx calls findSchema, and runs its query in a new transaction.
 func (d *store[Tx]) findSchemaInOwnTx(ctx context.Context) error {
 	return d.findSchema(func(s statement) error { return d.client.queryInOwnTx(ctx, func() statement { return s }) })
 }

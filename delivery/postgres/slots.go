@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	// countTimeout is how long countConnections waits for one more connection, while it holds all that it has got.
-	countTimeout = time.Second
+	// connWaitTimeout is how long countConnections waits for the next connection. It keeps the earlier ones meanwhile.
+	connWaitTimeout = time.Second
 
-	// A count that finds too few connections is repeated, because the application may have been using the others.
-	// Each count blocks a small pool for countTimeout, so the delays grow steeply.
+	// If the pool has too few connections, they are counted again later, because the application may have been using
+	// some. Each call of countConnections blocks a small pool for connWaitTimeout, so the delays grow steeply.
 	firstRecountDelay  = time.Minute
 	recountDelayFactor = 10
 )
 
-// handlerSlots is a semaphore for the transactions in which handlers run, sized so that they leave one connection of
-// their pool free. Handlers that held all connections, and read through the pool, would wait for each other until
-// their Timeout.
+// handlerSlots is a semaphore for the transactions in which handlers run. It has fewer slots than the pool has
+// connections, so that one connection stays free. Otherwise handlers that also read through the pool could take all
+// connections, and then wait for another one until delivery.Options.Timeout.
 //
-// Slots are added when a handler finds none free, because the application may limit its pool after NewSQL, and
-// further Deliveries may start on the pool at any time.
+// The semaphore starts empty, and grows when a handler finds no free slot. Its size cannot be fixed in advance: the
+// application may limit its pool after calling NewSQL, and may start further Deliveries on the pool at any time.
 type handlerSlots struct {
 	free      chan struct{} // holds a value for each free slot
 	connected atomic.Int64  // transactions that have a slot and a connection
 
-	mayAdd       chan struct{} // holds a value while slots may be added; its receiver owns the fields below
+	addPermit    chan struct{} // holds a token while add may be called; whoever takes it owns the fields below
 	total        int           // slots, free or in use
-	recountDelay time.Duration // follows the next count that finds too few connections
+	recountDelay time.Duration // how long add withholds the token the next time it finds too few connections
 }
 
 var (
@@ -44,9 +44,9 @@ var (
 
 func newHandlerSlots() *handlerSlots {
 	s := &handlerSlots{
-		free: make(chan struct{}, math.MaxInt32), mayAdd: make(chan struct{}, 1), recountDelay: firstRecountDelay,
+		free: make(chan struct{}, math.MaxInt32), addPermit: make(chan struct{}, 1), recountDelay: firstRecountDelay,
 	}
-	s.mayAdd <- struct{}{}
+	s.addPermit <- struct{}{}
 	return s
 }
 
@@ -61,7 +61,7 @@ func (s *handlerSlots) acquire(ctx context.Context, pool perpool.Pool, workers i
 		select {
 		case <-s.free:
 			return nil
-		case <-s.mayAdd:
+		case <-s.addPermit:
 			s.add(ctx, pool, max(workers, 1))
 		case <-ctx.Done():
 			return ctx.Err()
@@ -71,8 +71,9 @@ func (s *handlerSlots) acquire(ctx context.Context, pool perpool.Pool, workers i
 
 func (s *handlerSlots) release() { s.free <- struct{}{} }
 
-// add adds up to n slots, as far as the pool has a connection for each slot and one more. Even the smallest pool gets
-// one slot. If the pool has too few connections for all n, add may run again only after s.recountDelay.
+// add adds up to n slots, but keeps the total below the number of the pool's connections. A pool with a single
+// connection still gets one slot. The caller has taken the token from s.addPermit, and add puts it back: at once if
+// all n slots fit, and otherwise after s.recountDelay.
 func (s *handlerSlots) add(ctx context.Context, pool perpool.Pool, n int) {
 	wanted := s.total + n + 1
 	found := wanted
@@ -85,26 +86,26 @@ func (s *handlerSlots) add(ctx context.Context, pool perpool.Pool, n int) {
 		s.free <- struct{}{}
 	}
 	if found >= wanted {
-		s.mayAdd <- struct{}{}
+		s.addPermit <- struct{}{}
 		return
 	}
 	delay := s.recountDelay
 	s.recountDelay *= recountDelayFactor
-	time.AfterFunc(delay, func() { s.mayAdd <- struct{}{} })
+	time.AfterFunc(delay, func() { s.addPermit <- struct{}{} })
 }
 
-// countConnections takes connections from db until it and the running handlers together hold enough, or db gives no
-// more. It returns the most that they held at once, up to enough.
-func (s *handlerSlots) countConnections(ctx context.Context, db *sql.DB, enough int) (most int) {
-	for taken := 1; most < enough; taken++ {
-		connCtx, cancel := context.WithTimeout(ctx, countTimeout)
+// countConnections finds out how many connections db can supply, up to wanted, by taking one after another until it
+// gets no more. The connections of running handlers count too. It returns the largest number that was held at once.
+func (s *handlerSlots) countConnections(ctx context.Context, db *sql.DB, wanted int) (maxHeld int) {
+	for taken := 1; maxHeld < wanted; taken++ {
+		connCtx, cancel := context.WithTimeout(ctx, connWaitTimeout)
 		conn, err := db.Conn(connCtx)
 		cancel()
 		if err != nil {
 			break
 		}
 		defer conn.Close()
-		most = max(most, taken+int(s.connected.Load()))
+		maxHeld = max(maxHeld, taken+int(s.connected.Load()))
 	}
-	return min(most, enough)
+	return min(maxHeld, wanted)
 }

@@ -17,9 +17,10 @@ import (
 // delivery.Database[*sql.Tx] with the methods of [nodriver.Database].
 type Database struct{ *database }
 
+// database is an alias that keeps the embedded field of Database unexported.
 type database = nodriver.Database
 
-// New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
+// New returns a Database on db, which the application closes. All Databases on the same db take turns to write.
 func New(db *sql.DB) *Database { return &Database{nodriver.New(db)} }
 
 // Open opens an application's database file, which is created if it does not exist. Commits on its connections
@@ -40,10 +41,11 @@ func Open(file string) (*sql.DB, error) {
 	return db, nil
 }
 
-// dataSource returns the URI of the file at an absolute path with slashes.
+// dataSource returns the data source name for a database file. path is absolute and uses forward slashes.
 func dataSource(path string) string {
-	// The cache has 8 MB and the write-ahead log 16 MB. New receipts change pages all over their table, and a larger
-	// log writes those pages to the file less often. Without fullfsync, macOS leaves a commit in the drive's cache.
+	// The page cache is 8 MB, and the write-ahead log is checkpointed at 16 MB. New receipts change pages all over
+	// their table, and with a larger log those pages are copied to the database file less often. Without fullfsync,
+	// macOS leaves a commit in the drive's cache.
 	settings := url.Values{
 		"_txlock": {"immediate"}, "_busy_timeout": {"10000"}, "_journal_mode": {"WAL"}, "_synchronous": {"FULL"},
 		"_pragma": {"cache_size(-8192)", "wal_autocheckpoint(4096)", "fullfsync(1)"},

@@ -11,12 +11,14 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
+// In delivery_work, state is 0 for due, 1 for leased, 2 for waiting for another attempt, and 3 for dead.
 const (
 	queueSQL = `INSERT INTO delivery_queues (consumer, outgoing, since) VALUES (?, ?, ` + now + `)
 		ON CONFLICT DO UPDATE SET since = since RETURNING id, since`
 
-	// The first conditions of each subquery are those of a partial index. For messages that were never attempted, the
-	// indexes have all the columns that are needed. A first attempt that is still running does not count as a retry.
+	// Each subquery of statusSQL begins with the condition of a partial index, so that SQLite can use the index.
+	// Messages that were never attempted are counted from the indexes alone. A first attempt that is still running
+	// does not count as a retry.
 	statusSQL = `SELECT id, consumer, outgoing, since, due + later, retries + retrying, dead,
 			ifnull(` + now + ` - (SELECT at FROM delivery_messages m WHERE m.id = oldest), 0)
 		FROM (SELECT *,
@@ -62,8 +64,9 @@ const (
 
 	discardSQL = `DELETE FROM delivery_work WHERE queue = ? AND state = 3 AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 
-	// A message that a chosen key has adopted has two receipts that are not reserved. It also has a marker row (see
-	// adopt) with an identity of 8 bytes, which is subtracted so that the message counts once.
+	// countCompletedSQL counts messages by their receipts that are not reserved. An adopted message, one that got its
+	// key from a later copy (see adopt), has two of those. It also has a marker row, recognisable by an identity of
+	// 8 bytes. Subtracting the markers makes each message count once.
 	countCompletedSQL = `SELECT count(*) FILTER (WHERE NOT reserved) - count(*) FILTER (WHERE length(identity) = 8),
 		(SELECT count(*) FROM delivery_completed WHERE queue = ?1) FROM delivery_receipts r
 		WHERE queue = ?1 AND NOT EXISTS (SELECT 1 FROM delivery_work w WHERE w.id = r.id)`
@@ -75,12 +78,12 @@ const (
 	missingSQL = `SELECT key FROM json_each(?2) WHERE NOT EXISTS (
 		SELECT 1 FROM delivery_receipts WHERE queue = ?1 AND identity = unhex(value))`
 
-	// dateCompletionsSQL gives the current time to completions that have none. Earlier releases record no time, so
-	// the completion may have been just now.
-	dateCompletionsSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE queue = ?1 AND id IN (
+	// timestampCompletionsSQL sets the completion time of messages that have none, because an earlier release completed
+	// them. It uses the current time, since they may have been completed a moment ago.
+	timestampCompletionsSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE queue = ?1 AND id IN (
 		SELECT id FROM delivery_completed WHERE queue = ?1 AND at = 0 LIMIT ?2) RETURNING id`
 
-	takeOldCompletionsSQL = `DELETE FROM delivery_completed WHERE queue = ?1 AND id IN (
+	deleteOldCompletionsSQL = `DELETE FROM delivery_completed WHERE queue = ?1 AND id IN (
 		SELECT id FROM delivery_completed WHERE queue = ?1 AND at BETWEEN 1 AND ` + now + ` - ?3 ORDER BY at LIMIT ?2) RETURNING id`
 
 	purgeSQL = `DELETE FROM delivery_messages WHERE id IN (SELECT value FROM json_each(?))`
@@ -88,8 +91,8 @@ const (
 	purgeHistorySQL = `DELETE FROM delivery_history WHERE message IN (SELECT value FROM json_each(?))`
 )
 
-// maxDatedPerPurge limits the rows that dateCompletionsSQL updates, and so how long Purge keeps the write lock for it.
-const maxDatedPerPurge = 5000
+// maxTimestampsPerPurge limits the rows that timestampCompletionsSQL updates, and so how long it holds the write lock.
+const maxTimestampsPerPurge = 5000
 
 // Queue implements delivery.Operator.
 func (d *Database) Queue(ctx context.Context, consumer string, outgoing bool) (delivery.Queue, error) {
@@ -108,13 +111,13 @@ func (d *Database) Queue(ctx context.Context, consumer string, outgoing bool) (d
 func (d *Database) Status(ctx context.Context) ([]delivery.Status, error) {
 	var all []delivery.Status
 	var s delivery.Status
-	var since, oldest int64
+	var since, oldestAgeMillis int64
 	rows, err := d.db.QueryContext(ctx, statusSQL)
 	if err == nil {
 		err = scanRows(rows, []any{
-			&s.ID, &s.Consumer, &s.Outgoing, &since, &s.Pending, &s.Retries, &s.Dead, &oldest,
+			&s.ID, &s.Consumer, &s.Outgoing, &since, &s.Pending, &s.Retries, &s.Dead, &oldestAgeMillis,
 		}, func() {
-			s.Since, s.Oldest = time.UnixMilli(since), time.Duration(oldest)*time.Millisecond
+			s.Since, s.Oldest = time.UnixMilli(since), time.Duration(oldestAgeMillis)*time.Millisecond
 			all = append(all, s)
 		})
 	}
@@ -165,15 +168,15 @@ func (d *Database) Stuck(ctx context.Context, queue int64, dead bool, after int6
 	return all, nil
 }
 
-// step is a statement that changes messages.
+// step is one statement for changeMessages.
 type step struct {
 	sql  string
 	args []any
 }
 
-// change runs the step first, which returns the ids of the affected messages. It then runs the others, each with
-// these ids as an additional last argument. It returns the number of ids.
-func (d *Database) change(ctx context.Context, operation string, first step, others ...step) (int, error) {
+// changeMessages runs first and then others, in one transaction. first must return the ids of the affected messages,
+// which each of the others gets as an additional last argument. changeMessages returns the number of ids.
+func (d *Database) changeMessages(ctx context.Context, operation string, first step, others ...step) (int, error) {
 	var ids []int64
 	err := d.transact(ctx, func(tx *sql.Tx) error {
 		var id int64
@@ -193,25 +196,26 @@ func (d *Database) change(ctx context.Context, operation string, first step, oth
 
 // Requeue implements delivery.Operator.
 func (d *Database) Requeue(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "requeue", step{requeueSQL, []any{queue, jsonArray(ids)}},
+	return d.changeMessages(ctx, "requeue", step{requeueSQL, []any{queue, jsonArray(ids)}},
 		step{operatorEventSQL, []any{"requeued", reason}})
 }
 
 // Replay implements delivery.Operator.
 func (d *Database) Replay(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "replay", step{uncompleteSQL, []any{queue, jsonArray(ids)}},
+	return d.changeMessages(ctx, "replay", step{uncompleteSQL, []any{queue, jsonArray(ids)}},
 		step{replaySQL, nil}, step{operatorEventSQL, []any{"replayed", reason}})
 }
 
 // Retry makes messages that wait for their next attempt due at once, and returns how many of ids were waiting.
 func (d *Database) Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "retry", step{retrySQL, []any{queue, jsonArray(ids)}},
+	return d.changeMessages(ctx, "retry", step{retrySQL, []any{queue, jsonArray(ids)}},
 		step{operatorEventSQL, []any{"retried", reason}})
 }
 
-// Discard completes dead messages without effect, and returns how many of ids were dead. Their receipts stay.
+// Discard completes dead messages without running their handlers, and returns how many of ids were dead. Their
+// receipts stay.
 func (d *Database) Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
-	return d.change(ctx, "discard", step{discardSQL, []any{queue, jsonArray(ids)}},
+	return d.changeMessages(ctx, "discard", step{discardSQL, []any{queue, jsonArray(ids)}},
 		step{recordCompletedIDsSQL, []any{queue}}, step{operatorEventSQL, []any{"discarded", reason}})
 }
 
@@ -226,16 +230,17 @@ func (d *Database) Completed(ctx context.Context, queue int64) (all, kept int64,
 
 // Complete implements delivery.Operator.
 func (d *Database) Complete(ctx context.Context, queue int64, ids []int64) (int, error) {
-	return d.change(ctx, "complete", step{forceCompleteSQL, []any{queue, jsonArray(ids)}},
+	return d.changeMessages(ctx, "complete", step{forceCompleteSQL, []any{queue, jsonArray(ids)}},
 		step{recordCompletedIDsSQL, []any{queue}})
 }
 
 // Purge implements delivery.Operator.
 func (d *Database) Purge(ctx context.Context, queue int64, age time.Duration, limit int) (int, error) {
-	if _, err := d.change(ctx, "purge", step{dateCompletionsSQL, []any{queue, maxDatedPerPurge}}); err != nil {
+	if _, err := d.changeMessages(ctx, "purge",
+		step{timestampCompletionsSQL, []any{queue, maxTimestampsPerPurge}}); err != nil {
 		return 0, err
 	}
-	return d.change(ctx, "purge", step{takeOldCompletionsSQL, []any{queue, limit, milliseconds(age)}},
+	return d.changeMessages(ctx, "purge", step{deleteOldCompletionsSQL, []any{queue, limit, milliseconds(age)}},
 		step{purgeSQL, nil}, step{purgeHistorySQL, nil})
 }
 

@@ -9,9 +9,11 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// See delivery.Entry for the terms reserved receipt, alias, chosen key and adoption. A receipt that an entry with a
-// ChosenKey has reserved as its Exact has the message's id in chosen_by, and 0 in id. Other receipts have 0 in
-// chosen_by.
+// A receipt is the permanent record that a message was stored. delivery.Entry defines the terms reserved receipt,
+// alias, chosen key and adoption.
+//
+// A row of delivery_receipts normally has the message's id in the column id, and 0 in chosen_by. The two are swapped in
+// the receipt that is reserved for the Exact of an entry with a ChosenKey. So id + chosen_by is the message's id.
 const (
 	// The last column is a delivery.State. A message without a row in delivery_work is completed.
 	findReceiptSQL = `SELECT r.id + r.chosen_by, r.at, r.fingerprint, r.reserved, r.chosen_by <> 0, CASE w.state WHEN 3 THEN 2 ELSE w.state IS NULL END
@@ -48,22 +50,22 @@ func (d *Database) readReceipt(
 	return r, err
 }
 
-// countsFor reports whether r exists and applies to e. An entry with a Key ignores reserved receipts.
-func (r receiptRow) countsFor(e *delivery.Entry) bool {
+// appliesTo reports whether r was found and may be matched against e. An entry with a Key ignores reserved receipts.
+func (r receiptRow) appliesTo(e *delivery.Entry) bool {
 	return r.ID != 0 && (!r.reserved || e.Key == delivery.Identity{})
 }
 
-// findCopies returns the receipts of the stored messages that match e.Aliases or e.Exact. e is a duplicate of those in
-// same. If e has a ChosenKey, same has only the matches with e's Identity. The others are in keyless, and e may adopt
-// one of them.
+// findCopies returns the receipts of the stored messages that match e.Aliases or e.Exact. If e has no ChosenKey, all
+// matches are in duplicates. Otherwise only those with e's Identity are. The other matches are messages that were
+// stored without a chosen key, and are in adoptable.
 func (d *Database) findCopies(
 	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry,
-) (same, keyless []delivery.Receipt, err error) {
+) (duplicates, adoptable []delivery.Receipt, err error) {
 	add := func(a delivery.Alias, r receiptRow) {
 		if e.ChosenKey != "" && a.Identity != e.Identity {
-			keyless = append(keyless, r.Receipt)
+			adoptable = append(adoptable, r.Receipt)
 		} else {
-			same = append(same, r.Receipt)
+			duplicates = append(duplicates, r.Receipt)
 		}
 	}
 	for _, a := range e.Aliases {
@@ -71,7 +73,7 @@ func (d *Database) findCopies(
 		if err != nil {
 			return nil, nil, err
 		}
-		if r.countsFor(e) && !r.hasChosenKey && (a.Fingerprint == r.fingerprint || a.Fingerprint == [32]byte{}) {
+		if r.appliesTo(e) && !r.hasChosenKey && (a.Fingerprint == r.fingerprint || a.Fingerprint == [32]byte{}) {
 			add(a, r)
 		}
 	}
@@ -84,36 +86,36 @@ func (d *Database) findCopies(
 			add(a, r)
 		}
 	}
-	return same, keyless, nil
+	return duplicates, adoptable, nil
 }
 
-// findFirstCopy returns the receipt of the first copy of e, with the answer Duplicate or Conflict. If there is no such
-// copy, the receipt's ID is 0, and e may adopt one of keyless.
+// findFirstCopy returns the receipt of the stored message that e repeats, with the answer Duplicate or Conflict. If
+// there is none, the receipt's ID is 0, and e may adopt one of the messages in adoptable.
 func (d *Database) findFirstCopy(
 	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry,
-) (first delivery.Receipt, keyless []delivery.Receipt, err error) {
+) (first delivery.Receipt, adoptable []delivery.Receipt, err error) {
 	own, err := d.readReceipt(ctx, tx, queue, e.Identity, e.Tenant)
-	if !own.countsFor(e) {
+	if !own.appliesTo(e) {
 		own.ID = 0
 	}
 	if err != nil || own.ID != 0 && own.fingerprint == e.Fingerprint {
 		return own.Receipt, nil, err
 	}
-	same, keyless, err := d.findCopies(ctx, tx, queue, e)
-	if len(same) > 0 {
-		return same[0], nil, nil
+	duplicates, adoptable, err := d.findCopies(ctx, tx, queue, e)
+	if len(duplicates) > 0 {
+		return duplicates[0], nil, nil
 	}
 	own.Answer = delivery.Conflict
-	return own.Receipt, keyless, err
+	return own.Receipt, adoptable, err
 }
 
-// adopt lets e adopt the first message in keyless that no other chosen key has adopted, and returns its receipt, or a
-// receipt with ID 0 if there is none. The adoption is recorded by a marker: a reserved receipt whose identity is the
-// message's id. That identity has 8 bytes, so it cannot collide with the identity of a message.
+// adopt gives e's chosen key to the first message in adoptable that no other key has adopted, and returns that
+// message's receipt. If there is none, the receipt's ID is 0. The adoption is recorded by a marker: a reserved receipt
+// whose identity is the message's id. That identity has 8 bytes, so it cannot collide with the identity of a message.
 func (d *Database) adopt(
-	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry, keyless []delivery.Receipt, at int64,
+	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry, adoptable []delivery.Receipt, at int64,
 ) (delivery.Receipt, error) {
-	for _, r := range keyless {
+	for _, r := range adoptable {
 		marker := binary.BigEndian.AppendUint64(nil, uint64(r.ID))
 		if n, err := d.exec(ctx, tx, reserveSQL,
 			queue, marker, []byte{}, e.Identity[:], r.ID, at, false); n > 0 || err != nil {
@@ -123,19 +125,20 @@ func (d *Database) adopt(
 	return delivery.Receipt{}, nil
 }
 
-// reconcileReceipts returns the receipt of the first copy of e, or one with ID 0 if e is new and the caller must store
-// it under id. Unless e is a conflict, it also writes the reserved receipts of e, and e's own receipt if e adopts a
-// message. It deletes a reserved receipt that is in the place of e's own.
+// reconcileReceipts returns the receipt of the stored message that e repeats or adopts. If the receipt's ID is 0, e is
+// new, and the caller must store it under id. Unless e is a conflict, reconcileReceipts also writes the reserved
+// receipts of e. If e adopts a message, it writes e's own receipt too, the one with e's Tenant and Identity. For an
+// entry with a Key, it first deletes a reserved receipt that would collide with e's own.
 func (d *Database) reconcileReceipts(
 	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry, id, at int64,
 ) (delivery.Receipt, error) {
-	r, keyless, err := d.findFirstCopy(ctx, tx, queue, e)
+	r, adoptable, err := d.findFirstCopy(ctx, tx, queue, e)
 	if err != nil || r.ID != 0 && r.Answer == delivery.Conflict {
 		return r, err
 	}
-	known := r.ID != 0
-	if !known {
-		if r, err = d.adopt(ctx, tx, queue, e, keyless, at); err != nil {
+	isDuplicate := r.ID != 0
+	if !isDuplicate {
+		if r, err = d.adopt(ctx, tx, queue, e, adoptable, at); err != nil {
 			return r, err
 		}
 	}
@@ -143,13 +146,13 @@ func (d *Database) reconcileReceipts(
 		id, at = r.ID, r.At.UnixMilli()
 	}
 	switch {
-	case known:
+	case isDuplicate:
 	case e.Reserve && e.Tenant != "":
 		_, err = d.exec(ctx, tx, reserveSQL, queue, e.Identity[:], []byte{}, e.Fingerprint[:], id, at, false)
 	case e.Tenant == "" && e.Key != delivery.Identity{}:
 		_, err = d.exec(ctx, tx, unreserveSQL, queue, e.Identity[:])
 	}
-	if adopted := !known && r.ID != 0; adopted && err == nil {
+	if adopted := !isDuplicate && r.ID != 0; adopted && err == nil {
 		_, err = d.exec(ctx, tx, insertReceiptSQL, queue, e.Identity[:], []byte(e.Tenant), e.Fingerprint[:], id, at)
 	}
 	if a := e.Exact; err == nil && a != (delivery.Alias{}) {

@@ -10,33 +10,37 @@ import (
 )
 
 // SQLite has no queue for its write lock. A writer that finds the lock taken sleeps and tries again, at growing
-// intervals, so it never gets a lock that is taken again at once. The application's writers may be in any pool
-// or process, and nothing shows that they wait. So this package's transactions queue among themselves, and run in
-// bursts. After each burst they pause: the lock stays free until every writer that began to wait has tried again.
+// intervals. If this package ran its transactions back to back, the application's writers would never get the lock.
+// They may be in any pool or process, so there is no way to see that they are waiting.
+//
+// This package's transactions therefore take turns, and run in bursts. After each burst comes a pause, in which the
+// lock stays free long enough for every writer that began to wait during the burst to try again.
 const (
 	// maxBurstDuration is how long transactions may hold the lock between two pauses. A single one may take longer.
 	maxBurstDuration = 50 * time.Millisecond
 
-	// maxAcceptBurstDuration replaces maxBurstDuration for Accept, while nobody else uses the pool.
+	// maxAcceptBurstDuration replaces maxBurstDuration for Accept, while no connection of the pool is in use.
 	maxAcceptBurstDuration = 3 * time.Second
 
-	// maxPauses is how many pauses follow each other if the application writes during each. This leaves
+	// maxPauses limits how often a pause is repeated because the application has written during it. The limit leaves
 	// about a third of the time to this package's transactions.
 	maxPauses = 4
 
-	// fullPoolPause is how long the lock stays free after a handler was rolled back because the pool was full. The
-	// waiting writers have used half of their busy timeout by then, and would fail behind a second such handler.
+	// fullPoolPause is how long the lock stays free after a handler was rolled back because the pool was full. By then
+	// the application's writers have waited for half of their busy timeout. They would time out if a second handler
+	// blocked them for as long.
 	fullPoolPause = time.Second
 
 	wakeUpMargin = 2 * time.Millisecond // time for a writer to take the lock after its sleep
 )
 
-// busyDelays are the milliseconds for which SQLite's busy handler sleeps. The last is repeated.
-var busyDelays = [...]time.Duration{1, 2, 5, 10, 15, 20, 25, 25, 25, 50, 50, 100}
+// busyDelaysMillis are the successive sleeps of SQLite's busy handler. The last one is repeated.
+var busyDelaysMillis = [...]time.Duration{1, 2, 5, 10, 15, 20, 25, 25, 25, 50, 50, 100}
 
-// busyRetryDelay returns the time within which a writer tries to get the lock again, if it has waited at most waited.
+// busyRetryDelay returns how long the lock must stay free for a blocked writer to wake up and take it. waited is the
+// longest that the writer can have been blocked so far.
 func busyRetryDelay(waited time.Duration) (delay time.Duration) {
-	for _, delay = range busyDelays {
+	for _, delay = range busyDelaysMillis {
 		if waited -= delay * time.Millisecond; waited < 0 {
 			break
 		}
@@ -52,12 +56,12 @@ const (
 	acceptPriority priority = true  // Accept, whose caller is waiting
 )
 
-// turns is the queue of all transactions of this package on one pool. They run one at a time.
+// turns makes this package's transactions on one pool run one at a time. The one that may run "has the turn".
 type turns struct {
-	// normalGate holds a value while a transaction of normalPriority has the turn or waits for it. The others of that
-	// priority wait at the gate, so Accept overtakes them.
+	// normalGate admits one transaction of normalPriority at a time to wait for the turn or to have it. Accept skips
+	// the gate, and so overtakes the transactions that wait there.
 	normalGate chan struct{}
-	turn       chan lockUsage // holds a value unless a transaction has the turn
+	turn       chan lockUsage // holds a token while the turn is free; the token records the recent use of the lock
 }
 
 var turnsByPool perpool.Map[sql.DB, turns]
@@ -70,13 +74,14 @@ func turnsOf(db *sql.DB) *turns {
 
 // lockUsage records how long this package's transactions have held the write lock.
 type lockUsage struct {
-	burst        time.Duration // time held since the last pause, minus the gaps between the transactions
+	burst        time.Duration // time that the lock was held since the last pause, minus the time it was free
 	lastDuration time.Duration // how long the last transaction held the lock
 	lastEnd      time.Time     // when the last transaction ended
 }
 
-// takeTurn waits until no other transaction of this package is running, and pauses for the application's writers if
-// that is due. The caller passes the turn on by calling endTurn with the time at which it got the write lock.
+// takeTurn waits until no other transaction of this package is running on the pool. If the current burst has lasted
+// long enough, it then pauses for the application's writers. When its transaction has ended, the caller must call
+// endTurn with the time at which it got the write lock.
 func (d *Database) takeTurn(ctx context.Context, p priority) (endTurn func(lockedAt time.Time), err error) {
 	leaveGate := func() {}
 	if p == normalPriority {
@@ -99,7 +104,7 @@ func (d *Database) takeTurn(ctx context.Context, p priority) (endTurn func(locke
 		maxBurst = maxAcceptBurstDuration
 	}
 	switch freeFor, neededPause := time.Since(usage.lastEnd), busyRetryDelay(usage.burst); {
-	case freeFor >= neededPause:
+	case freeFor >= neededPause: // the lock has been free for a whole pause anyway
 		usage.burst = 0
 	case usage.burst+usage.lastDuration <= maxBurst: // the next transaction probably takes as long as the last
 		usage.burst = max(usage.burst-freeFor, 0)
@@ -120,19 +125,20 @@ func (d *Database) takeTurn(ctx context.Context, p priority) (endTurn func(locke
 	}, nil
 }
 
-// yieldLock leaves the write lock free for the duration pause, and for longer if others commit meanwhile: several
-// writers may be waiting, and those that wake up while one of them writes need another chance.
+// yieldLock leaves the write lock free for the duration pause, and pauses again if others have committed meanwhile.
+// Several writers may be waiting, and those that wake up while one of them has the lock need another chance.
 func (d *Database) yieldLock(ctx context.Context, pause time.Duration) error {
 	if s := d.db.Stats(); s.MaxOpenConnections > 0 && s.InUse+1 >= s.MaxOpenConnections {
-		return lifecycle.Sleep(ctx, pause) // leave the pool's last connection to the application
+		// Detecting commits would take the pool's last free connection, which the application may need.
+		return lifecycle.Sleep(ctx, pause)
 	}
 	conn, err := d.db.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	dataVersion := func() (v int64) {
-		_ = conn.QueryRowContext(ctx, "PRAGMA data_version").Scan(&v) // after an error, the transaction fails too
+	dataVersion := func() (v int64) { // changes when another connection commits
+		_ = conn.QueryRowContext(ctx, "PRAGMA data_version").Scan(&v) // on an error, the next transaction fails too
 		return v
 	}
 	before := dataVersion()
