@@ -20,7 +20,8 @@ func poolOfOneLike(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Pool, erro
 		options.MinConns, options.MinIdleConns = new(int32(0)), new(int32(0))
 		return pgxpool.New2(ctx, config.ConnString(), *options)
 	}
-	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
+	config.MaxConns = 1
+	config.MinConns, config.MinIdleConns = 0, 0
 	return pgxpool.NewWithConfig(ctx, config)
 }
 

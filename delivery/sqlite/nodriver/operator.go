@@ -117,7 +117,8 @@ func (d *Database) Status(ctx context.Context) ([]delivery.Status, error) {
 		err = scanRows(rows, []any{
 			&s.ID, &s.Consumer, &s.Outgoing, &since, &s.Pending, &s.Retries, &s.Dead, &oldestAgeMillis,
 		}, func() {
-			s.Since, s.Oldest = time.UnixMilli(since), time.Duration(oldestAgeMillis)*time.Millisecond
+			s.Since = time.UnixMilli(since)
+			s.Oldest = time.Duration(oldestAgeMillis) * time.Millisecond
 			all = append(all, s)
 		})
 	}
@@ -147,7 +148,8 @@ func (d *Database) Stuck(ctx context.Context, queue int64, dead bool, after int6
 			if !dead {
 				s.Due = time.UnixMilli(at)
 			}
-			all, ids = append(all, s), append(ids, s.ID)
+			all = append(all, s)
+			ids = append(ids, s.ID)
 			s.Data = nil
 		}); err != nil {
 		return nil, fmt.Errorf("sqlite: stuck: %w", err)

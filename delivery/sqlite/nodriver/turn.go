@@ -41,7 +41,8 @@ var busyDelaysMillis = [...]time.Duration{1, 2, 5, 10, 15, 20, 25, 25, 25, 50, 5
 // longest that the writer can have been blocked so far.
 func busyRetryDelay(waited time.Duration) (delay time.Duration) {
 	for _, delay = range busyDelaysMillis {
-		if waited -= delay * time.Millisecond; waited < 0 {
+		waited -= delay * time.Millisecond
+		if waited < 0 {
 			break
 		}
 	}
@@ -103,7 +104,9 @@ func (d *Database) takeTurn(ctx context.Context, p priority) (endTurn func(locke
 	if p == acceptPriority && d.db.Stats().InUse == 0 {
 		maxBurst = maxAcceptBurstDuration
 	}
-	switch freeFor, neededPause := time.Since(usage.lastEnd), busyRetryDelay(usage.burst); {
+	freeFor := time.Since(usage.lastEnd)
+	neededPause := busyRetryDelay(usage.burst)
+	switch {
 	case freeFor >= neededPause: // the lock has been free for a whole pause anyway
 		usage.burst = 0
 	case usage.burst+usage.lastDuration <= maxBurst: // the next transaction probably takes as long as the last
