@@ -12,42 +12,43 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-const maxDials = 100 // of one request
+const maxDialsPerRequest = 100
 
 func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
 	addresses, err := s.readList(w, r)
 	if err != nil {
 		return err
 	}
-	if len(addresses) > maxDials {
-		return errorf(http.StatusBadRequest, "%d addresses: want at most %d", len(addresses), maxDials)
+	if len(addresses) > maxDialsPerRequest {
+		return errorf(http.StatusBadRequest, "%d addresses: want at most %d", len(addresses), maxDialsPerRequest)
 	}
 	for _, address := range addresses {
 		p, err := parsePeer(address)
 		if err == nil {
-			err = ask(r.Context(), func(ctx context.Context) error { return s.dial(ctx, p) })
+			err = askPeer(r.Context(), func(ctx context.Context) error { return s.dial(ctx, p) })
 		}
 		if err != nil {
 			return badRequest(err)
 		}
 		// A light client dials for each request, and the node redials its configured peers itself.
-		if p = s.addStatic(p); !s.noRelay && !slices.Contains(s.configured, p.ID) {
+		if p = s.addStaticPeer(p); !s.noRelay && !slices.Contains(s.configuredPeers, p.ID) {
 			s.redial(p)
 		}
 	}
 	return succeed(w, nil)
 }
 
-// redialTime is how long a peer that a request has added is dialed in vain. No route removes a peer,
-// so there has to be an end. nwaku gives up after five attempts, which take nearly as long.
-const redialTime = 3 * time.Hour
+// redialTimeout is how long the node redials an unreachable peer that a request has added. No route removes a peer,
+// so the redials must end by themselves. nwaku gives up after five attempts, which take nearly as long.
+const redialTimeout = 3 * time.Hour
 
-// redial keeps p connected, in place of an earlier call that has fewer addresses or has given up.
+// redial keeps p connected in the background. It replaces an earlier redial of the same peer, which may know fewer
+// addresses or may have given up.
 func (s *Server) redial(p peer.AddrInfo) {
 	if ctx, end, ok := s.redials.Start(context.Background(), p.ID); ok {
 		go func() {
 			defer end()
-			s.node.KeepConnected(ctx, p, redialTime)
+			s.node.KeepConnected(ctx, p, redialTimeout)
 		}()
 	}
 }
@@ -60,7 +61,7 @@ func parsePeer(address string) (peer.AddrInfo, error) {
 	return *p, nil
 }
 
-// dial connects to a peer, also soon after a failed dial, which the host would otherwise repeat.
+// dial connects to p. It bypasses the host's backoff, which would make a dial fail soon after a failed one.
 func (s *Server) dial(ctx context.Context, p peer.AddrInfo) error {
 	return s.node.Connect(network.WithForceDirectDial(ctx, "asked for by a request"), p)
 }
@@ -91,14 +92,14 @@ func (s *Server) filterSubscribers(w http.ResponseWriter, _ *http.Request) error
 	return nil
 }
 
-// levels has the nearest level of ours for each of nwaku's.
-var levels = map[string]slog.Level{
+// nwakuLogLevels maps each of nwaku's log levels to the nearest slog level.
+var nwakuLogLevels = map[string]slog.Level{
 	"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "NOTICE": slog.LevelInfo,
 	"WARN": slog.LevelWarn, "ERROR": slog.LevelError, "FATAL": slog.LevelError,
 }
 
 func (s *Server) setLogLevel(w http.ResponseWriter, r *http.Request) error {
-	level, ok := levels[strings.ToUpper(r.PathValue("level"))]
+	level, ok := nwakuLogLevels[strings.ToUpper(r.PathValue("level"))]
 	switch {
 	case !ok:
 		return errorf(http.StatusBadRequest, "log level %.40q: want TRACE, DEBUG, INFO, NOTICE, WARN, ERROR or FATAL", r.PathValue("level"))

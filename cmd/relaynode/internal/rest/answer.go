@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/internal/escape"
 )
 
-// A StatusError is an answer other than 200.
+// A StatusError is an HTTP answer with a status other than 200.
 type StatusError struct {
 	Code int
 	Text string
@@ -22,7 +22,7 @@ func errorf(code int, format string, args ...any) error {
 	return &StatusError{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-// badRequest returns err as an answer with status 400, and nil for nil.
+// badRequest returns err as a StatusError with status 400, or nil if err is nil.
 func badRequest(err error) error {
 	if err == nil {
 		return nil
@@ -30,7 +30,7 @@ func badRequest(err error) error {
 	return errorf(http.StatusBadRequest, "%v", err)
 }
 
-// StatusOf returns the status of an answer, which is 500 for an error that has none.
+// StatusOf returns the HTTP status of the StatusError in err, or 500 if there is none.
 func StatusOf(err error) int {
 	if e, ok := errors.AsType[*StatusError](err); ok {
 		return e.Code
@@ -38,7 +38,8 @@ func StatusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-// peerStatus returns the HTTP status for a peer's refusal, whose codes mean what HTTP's do.
+// peerStatus returns the HTTP status for the code with which a peer refused a request. Peers' codes mean the same as
+// HTTP's.
 func peerStatus(code uint32) int {
 	if code < 400 || code > 599 {
 		return http.StatusInternalServerError
@@ -46,10 +47,13 @@ func peerStatus(code uint32) int {
 	return int(code)
 }
 
-// fail answers an error. It may have a peer's words, which curl would hand to a terminal.
-func fail(w http.ResponseWriter, err error) { writeText(w, StatusOf(err), escape.Text(err.Error())) }
+// writeError answers with err in plain text. It escapes the text, which may quote a peer and which curl would print
+// to a terminal.
+func writeError(w http.ResponseWriter, err error) {
+	writeText(w, StatusOf(err), escape.Text(err.Error()))
+}
 
-// succeed answers with success and no data, unless there is an error, which it returns.
+// succeed answers "OK" if err is nil, and otherwise writes nothing. It returns err.
 func succeed(w http.ResponseWriter, err error) error {
 	if err == nil {
 		writeText(w, http.StatusOK, "OK")
@@ -57,7 +61,7 @@ func succeed(w http.ResponseWriter, err error) error {
 	return err
 }
 
-// The writers below ignore errors: these mean that the client is gone.
+// The writers below ignore write errors, which mean that the client is gone.
 
 func writeText(w http.ResponseWriter, code int, text string) {
 	writeHeader(w, code, "text/plain; charset=utf-8")

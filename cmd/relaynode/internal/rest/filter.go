@@ -14,10 +14,10 @@ type filterAnswer struct {
 	StatusDesc string `json:"statusDesc"`
 }
 
-// unknownRequest is the id in the answer to a body that does not parse.
-const unknownRequest = "unknown"
+// unknownRequestID is the request id in the answer to a body that does not parse.
+const unknownRequestID = "unknown"
 
-// answerFilter answers in JSON, also an error.
+// answerFilter writes the answer of a filter route, which is JSON even for an error. It always returns nil.
 func answerFilter(w http.ResponseWriter, id string, err error) error {
 	if err = noServiceAs(http.StatusServiceUnavailable, err); err != nil {
 		writeJSON(w, StatusOf(err), filterAnswer{id, err.Error()})
@@ -28,7 +28,9 @@ func answerFilter(w http.ResponseWriter, id string, err error) error {
 }
 
 func (s *Server) subscribeFilter(w http.ResponseWriter, r *http.Request) error {
-	return s.changeFilter(w, r, func(ctx context.Context, wanted criteria) error { return s.filters.subscribe(ctx, polling, wanted) })
+	return s.changeFilter(w, r, func(ctx context.Context, wanted criteria) error {
+		return s.filters.subscribe(ctx, routesHolder, wanted)
+	})
 }
 
 func (s *Server) unsubscribeFilter(w http.ResponseWriter, r *http.Request) error {
@@ -38,17 +40,17 @@ func (s *Server) unsubscribeFilter(w http.ResponseWriter, r *http.Request) error
 func (s *Server) changeFilter(w http.ResponseWriter, r *http.Request, change func(context.Context, criteria) error) error {
 	body, err := s.readBody(w, r)
 	if err != nil {
-		return answerFilter(w, unknownRequest, err)
+		return answerFilter(w, unknownRequestID, err)
 	}
 	var id, topic string
 	var content, pubsub []string
-	err = readObject(body, map[string]field{
-		"requestId":      into(&id, "a string"),
-		"contentFilters": into(&content, "a list of strings"),
-		"pubsubTopic":    optional(into(&topic, "a string")),
+	err = readObject(body, map[string]fieldDecoder{
+		"requestId":      decodeInto(&id, "a string"),
+		"contentFilters": decodeInto(&content, "a list of strings"),
+		"pubsubTopic":    optional(decodeInto(&topic, "a string")),
 	}, "requestId", "contentFilters")
 	if err != nil {
-		return answerFilter(w, unknownRequest, badRequest(err))
+		return answerFilter(w, unknownRequestID, badRequest(err))
 	}
 	if topic != "" {
 		pubsub = []string{topic}
@@ -64,10 +66,10 @@ func (s *Server) unsubscribeFilterAll(w http.ResponseWriter, r *http.Request) er
 	body, err := s.readBody(w, r)
 	var id string
 	if err == nil {
-		err = badRequest(readObject(body, map[string]field{"requestId": into(&id, "a string")}, "requestId"))
+		err = badRequest(readObject(body, map[string]fieldDecoder{"requestId": decodeInto(&id, "a string")}, "requestId"))
 	}
 	if err != nil {
-		return answerFilter(w, unknownRequest, err)
+		return answerFilter(w, unknownRequestID, err)
 	}
 	return answerFilter(w, id, s.filters.unsubscribeAll(r.Context()))
 }
@@ -83,7 +85,7 @@ func (s *Server) pollFilter(w http.ResponseWriter, r *http.Request) error {
 // criteria are content topics by pubsub topic.
 type criteria map[string][]string
 
-// criteriaFor pairs each content topic with each pubsub topic, or with its shard if there is none.
+// criteriaFor pairs each content topic with each pubsub topic or, if pubsub is empty, with the content topic's shard.
 func (s *Server) criteriaFor(pubsub, content []string) (criteria, error) {
 	switch {
 	case len(content) == 0:

@@ -99,7 +99,7 @@ func loggingLightNode(t *testing.T, o Options) (*api, p2ptest.Log) {
 func TestForgottenSubscriptionsAreRestored(t *testing.T) {
 	t.Parallel()
 	server, sender := twoServers(t)
-	light, log := loggingLightNode(t, Options{pingEvery: 100 * time.Millisecond})
+	light, log := loggingLightNode(t, Options{pingInterval: 100 * time.Millisecond})
 	light.connect(server)
 	stream := light.open("contentTopic=" + onShard0)
 	if err := light.node.FilterClient().UnsubscribeAll(p2ptest.Deadline(t), server.node.ID()); err != nil { // behind the back of the API
@@ -115,7 +115,7 @@ func TestSilentServerIsReportedAsGap(t *testing.T) {
 	testutil.Slow(t) // a ping times out on real sockets
 	t.Parallel()
 	server := start(t, wakuNode(), Options{})
-	light := start(t, lightNode(), Options{pingEvery: 100 * time.Millisecond})
+	light := start(t, lightNode(), Options{pingInterval: 100 * time.Millisecond})
 	light.connect(server)
 	stream := light.open("contentTopic=" + onShard0)
 	server.node.Host().SetStreamHandler(filter.SubscribeProtocol, func(network.Stream) {})
@@ -140,7 +140,7 @@ func TestSubscriptionsMoveToAnotherServer(t *testing.T) {
 	t.Parallel()
 	first := start(t, wakuNode(), Options{})
 	second, sender := twoServers(t)
-	light, log := loggingLightNode(t, Options{pingEvery: time.Hour})
+	light, log := loggingLightNode(t, Options{pingInterval: time.Hour})
 	light.connect(first)
 	light.do("POST", filterPath, subscribe).is(200, agreed)
 	stream := light.open("pubsubTopic=" + shard0 + "&contentTopic=/chat/1/room/proto")
@@ -157,7 +157,7 @@ func TestSubscriptionMovesToAServerOfItsShard(t *testing.T) {
 	t.Parallel()
 	elsewhere := wakuNode()
 	elsewhere.Waku.Shards = []uint16{1}
-	light, wrong := start(t, lightNode(), Options{pingEvery: 100 * time.Millisecond}), start(t, elsewhere, Options{})
+	light, wrong := start(t, lightNode(), Options{pingInterval: 100 * time.Millisecond}), start(t, elsewhere, Options{})
 	light.connect(wrong)
 	stream := light.open("contentTopic=" + onShard0)
 	stream.first.has(200, `"peers":0`)

@@ -28,10 +28,10 @@ type healthAnswer struct {
 	Protocols  []protocolHealth `json:"protocolsHealth"`
 }
 
-// protocolHealth has the protocol's name as the key of its health, and may have "desc".
+// protocolHealth maps a protocol's name to its health. If the protocol is not ready, the key "desc" has the reason.
 type protocolHealth map[string]string
 
-// healthOf returns the health of a protocol. problem says why it is not ready, if it is not.
+// healthOf returns the health of a protocol. problem says why the protocol is not ready, and is "" if it is ready.
 func healthOf(name string, mounted bool, problem string) protocolHealth {
 	switch {
 	case !mounted:
@@ -44,7 +44,7 @@ func healthOf(name string, mounted bool, problem string) protocolHealth {
 
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	h := healthAnswer{Connection: "Disconnected", Protocols: []protocolHealth{}}
-	switch s.running() {
+	switch s.checkRunning() {
 	case errStarting:
 		h.Node = initializing
 	case errStopping:
@@ -60,13 +60,13 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// connectionStatus is Connected if the node can send and receive on all its topics.
+// connectionStatus returns "Connected" if the node can send and receive on all its topics.
 func (s *Server) connectionStatus() string {
 	if len(s.node.Host().Network().Peers()) == 0 {
 		return "Disconnected"
 	}
 	if s.noRelay {
-		if s.lacks(filter.SubscribeProtocol) != "" || s.lacks(lightpush.Protocol) != "" && s.lacks(lightpush.LegacyProtocol) != "" {
+		if s.clientProblem(filter.SubscribeProtocol) != "" || s.clientProblem(lightpush.Protocol) != "" && s.clientProblem(lightpush.LegacyProtocol) != "" {
 			return "PartiallyConnected"
 		}
 		return "Connected"
@@ -79,34 +79,34 @@ func (s *Server) connectionStatus() string {
 	return "Connected"
 }
 
-// lacks says why the client of a protocol is not ready, and returns "" if it is.
-func (s *Server) lacks(p protocol.ID) string {
-	if len(s.servers(p, "")) == 0 {
-		return noService(p).Error()
+// clientProblem returns why the client of protocol p is not ready, or "" if it is ready.
+func (s *Server) clientProblem(p protocol.ID) string {
+	if len(s.connectedServers(p, "")) == 0 {
+		return noServiceError(p).Error()
 	}
 	return ""
 }
 
 func (s *Server) protocolsHealth(archiveProblem string) []protocolHealth {
-	var alone string
-	if !s.noRelay && s.sources(s.node.Relay().Topics()) == 0 {
-		alone = "no peer is subscribed to the node's topics"
+	var relayProblem string
+	if !s.noRelay && s.countSourcePeers(s.node.Relay().Topics()) == 0 {
+		relayProblem = "no peer is subscribed to the node's topics"
 	}
-	client := s.node.Waku() != nil
+	hasClients := s.node.Waku() != nil
 	return []protocolHealth{
-		healthOf("Relay", !s.noRelay, alone),
+		healthOf("Relay", !s.noRelay, relayProblem),
 		healthOf("Rln Relay", false, ""),
 		healthOf("Store", s.node.Archive() != nil, archiveProblem),
 		healthOf("Filter", s.node.Filter() != nil, ""),
-		healthOf("Lightpush", s.serves(lightpush.Protocol), alone),
-		healthOf("Legacy Lightpush", s.serves(lightpush.LegacyProtocol), alone),
+		healthOf("Lightpush", s.serves(lightpush.Protocol), relayProblem),
+		healthOf("Legacy Lightpush", s.serves(lightpush.LegacyProtocol), relayProblem),
 		healthOf("Peer Exchange", false, ""),
 		healthOf("Rendezvous", false, ""),
 		healthOf("Mix", false, ""),
-		healthOf("Store Client", client, s.lacks(store.Protocol)),
-		healthOf("Filter Client", client, s.lacks(filter.SubscribeProtocol)),
-		healthOf("Lightpush Client", client, s.lacks(lightpush.Protocol)),
-		healthOf("Legacy Lightpush Client", client, s.lacks(lightpush.LegacyProtocol)),
+		healthOf("Store Client", hasClients, s.clientProblem(store.Protocol)),
+		healthOf("Filter Client", hasClients, s.clientProblem(filter.SubscribeProtocol)),
+		healthOf("Lightpush Client", hasClients, s.clientProblem(lightpush.Protocol)),
+		healthOf("Legacy Lightpush Client", hasClients, s.clientProblem(lightpush.LegacyProtocol)),
 	}
 }
 

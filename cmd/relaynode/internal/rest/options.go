@@ -24,17 +24,17 @@ const (
 // Options say who may use a Server. The zero value admits every program that reaches the
 // server by its own address, and no web page.
 type Options struct {
-	Token   string   // required as "Authorization: Bearer TOKEN"; "": none
-	Hosts   []string // names in the Host header besides the server's own address and localhost
+	Token   string   // required as "Authorization: Bearer TOKEN"; if empty, no token is required
+	Hosts   []string // names allowed in the Host header besides the server's own address and localhost
 	Origins []string // web pages that may use the API: see CheckOrigin
 
-	Cache   int            // messages that wait to be polled, for relay and filter each; 0: DefaultCache
+	Cache   int            // capacity in messages of each poll cache (relay and filter); 0: DefaultCache
 	Version string         // answered at /version
-	Level   *slog.LevelVar // of the node's log, set at /admin/v1/log-level; nil: fixed
+	Level   *slog.LevelVar // the node's log level, which /admin/v1/log-level sets; if nil, the level is fixed
 
-	// Tests shorten these; 0: pingEvery, streamBytes.
-	pingEvery   time.Duration
-	streamBytes int
+	// Tests lower these values. Zero means defaultPingInterval and defaultMaxQueueBytes.
+	pingInterval  time.Duration
+	maxQueueBytes int
 }
 
 // Validate reports everything wrong with o.
@@ -63,7 +63,7 @@ func CheckCache(n int) error {
 	return nil
 }
 
-// CheckToken returns an error unless token may be Options.Token. The error does not repeat it.
+// CheckToken returns an error unless token may be Options.Token. The error does not contain the token.
 func CheckToken(token string) error {
 	if len(token) < MinToken || strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return fmt.Errorf("the token must be one word of at least %d ASCII characters; make one with: openssl rand -hex 32", MinToken)
@@ -73,7 +73,7 @@ func CheckToken(token string) error {
 
 // ReadToken returns the token in a file, without the white space around it.
 func ReadToken(file string) (string, error) {
-	if file == textfile.Stdin { // which has the messages of publish
+	if file == textfile.Stdin { // the publish command reads its messages from standard input
 		return "", fmt.Errorf("%q: %w", file, os.ErrNotExist)
 	}
 	text, err := textfile.Read(file)

@@ -48,11 +48,11 @@ func (s *Server) knownPeers() []peer.ID {
 	return slices.DeleteFunc(slices.Compact(all), func(id peer.ID) bool { return id == h.ID() })
 }
 
-func (s *Server) describe(ids ...peer.ID) []peerInfo {
+func (s *Server) describePeers(ids ...peer.ID) []peerInfo {
 	h := s.node.Host()
 	peers := make([]peerInfo, len(ids))
 	for i, id := range ids {
-		protocols, _ := h.Peerstore().GetProtocols(id) // errors of the peerstore mean that it knows nothing
+		protocols, _ := h.Peerstore().GetProtocols(id) // a peerstore error means that nothing is known
 		agent, _ := h.Peerstore().Get(id, "AgentVersion")
 		slices.Sort(protocols)
 		p := peerInfo{
@@ -63,7 +63,7 @@ func (s *Server) describe(ids ...peer.ID) []peerInfo {
 		if h.Network().Connectedness(id) == network.Connected {
 			p.Connected = connected
 		}
-		if _, ok := s.static.Load(id); ok {
+		if _, ok := s.staticPeers.Load(id); ok {
 			p.Origin = "Static"
 		}
 		if !s.noRelay {
@@ -76,22 +76,23 @@ func (s *Server) describe(ids ...peer.ID) []peerInfo {
 	return peers
 }
 
-// addressOf prefers an address at which a peer can be dialed to the one that it dialed from.
+// addressOf returns an address of a peer. It prefers one at which the peer can be dialed to the remote address of an
+// inbound connection.
 func (s *Server) addressOf(id peer.ID) multiaddr.Multiaddr {
-	var from multiaddr.Multiaddr
+	var remoteAddr multiaddr.Multiaddr
 	for _, c := range s.node.Host().Network().ConnsToPeer(id) {
-		if from = c.RemoteMultiaddr(); c.Stat().Direction == network.DirOutbound {
-			return from
+		if remoteAddr = c.RemoteMultiaddr(); c.Stat().Direction == network.DirOutbound {
+			return remoteAddr
 		}
 	}
 	if known := s.node.Host().Peerstore().Addrs(id); len(known) > 0 {
 		return slices.MinFunc(known, multiaddr.Multiaddr.Compare)
 	}
-	return from
+	return remoteAddr
 }
 
 func (s *Server) allPeers(w http.ResponseWriter, _ *http.Request) error {
-	writeJSON(w, http.StatusOK, s.describe(s.knownPeers()...))
+	writeJSON(w, http.StatusOK, s.describePeers(s.knownPeers()...))
 	return nil
 }
 
@@ -103,13 +104,13 @@ func (s *Server) onePeer(w http.ResponseWriter, r *http.Request) error {
 	case !slices.Contains(s.knownPeers(), id):
 		return errorf(http.StatusNotFound, "peer %v is not known", id)
 	}
-	writeJSON(w, http.StatusOK, s.describe(id)[0])
+	writeJSON(w, http.StatusOK, s.describePeers(id)[0])
 	return nil
 }
 
 func (s *Server) servicePeers(w http.ResponseWriter, _ *http.Request) error {
 	peers := []peerInfo{}
-	for _, p := range s.describe(s.knownPeers()...) {
+	for _, p := range s.describePeers(s.knownPeers()...) {
 		p.Protocols = slices.DeleteFunc(p.Protocols, func(id protocol.ID) bool { return !slices.Contains(serviceProtocols, id) })
 		if len(p.Protocols) > 0 {
 			peers = append(peers, p)
@@ -119,8 +120,8 @@ func (s *Server) servicePeers(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// shardIn returns the shard in the path of r. named is false on a route without one.
-func shardIn(r *http.Request) (shard uint16, named bool, err error) {
+// shardInPath returns the shard in the path of r. named is false if the route has no {shard}.
+func shardInPath(r *http.Request) (shard uint16, named bool, err error) {
 	if !strings.HasSuffix(r.Pattern, "{shard}") {
 		return 0, false, nil
 	}
@@ -132,11 +133,11 @@ func shardIn(r *http.Request) (shard uint16, named bool, err error) {
 }
 
 func (s *Server) connectedPeers(w http.ResponseWriter, r *http.Request) error {
-	shard, named, err := shardIn(r)
+	shard, named, err := shardInPath(r)
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, slices.DeleteFunc(s.describe(s.knownPeers()...), func(p peerInfo) bool {
+	writeJSON(w, http.StatusOK, slices.DeleteFunc(s.describePeers(s.knownPeers()...), func(p peerInfo) bool {
 		return p.Connected != connected || named && !slices.Contains(p.Shards, shard)
 	}))
 	return nil
@@ -150,36 +151,36 @@ func (s *Server) meshPeers(w http.ResponseWriter, r *http.Request) error {
 	return s.topicPeers(w, r, (*relay.Relay).MeshPeers)
 }
 
-func (s *Server) topicPeers(w http.ResponseWriter, r *http.Request, of func(*relay.Relay, string) []peer.ID) error {
-	shard, named, err := shardIn(r)
+func (s *Server) topicPeers(w http.ResponseWriter, r *http.Request, peersOf func(*relay.Relay, string) []peer.ID) error {
+	shard, named, err := shardInPath(r)
 	if err != nil {
 		return err
 	}
 	if s.noRelay {
 		return errorf(http.StatusServiceUnavailable, "the node runs with --no-relay")
 	}
-	peers := s.peersByShard(of)
+	peers := s.peersByShard(peersOf)
 	if named {
-		writeJSON(w, http.StatusOK, shardPeers{shard, s.describe(peers[shard]...)})
+		writeJSON(w, http.StatusOK, shardPeers{shard, s.describePeers(peers[shard]...)})
 		return nil
 	}
 	all := []shardPeers{}
 	for _, shard := range slices.Sorted(maps.Keys(peers)) {
-		all = append(all, shardPeers{shard, s.describe(peers[shard]...)})
+		all = append(all, shardPeers{shard, s.describePeers(peers[shard]...)})
 	}
 	writeJSON(w, http.StatusOK, all)
 	return nil
 }
 
 // peersByShard returns the peers of each joined topic that is a shard.
-func (s *Server) peersByShard(of func(*relay.Relay, string) []peer.ID) map[uint16][]peer.ID {
+func (s *Server) peersByShard(peersOf func(*relay.Relay, string) []peer.ID) map[uint16][]peer.ID {
 	peers := make(map[uint16][]peer.ID)
 	if s.noRelay {
 		return peers
 	}
 	for _, topic := range s.node.Relay().Topics() {
 		if shard, err := waku.ParseTopic(topic); err == nil {
-			peers[shard.Index] = append(peers[shard.Index], of(s.node.Relay(), topic)...)
+			peers[shard.Index] = append(peers[shard.Index], peersOf(s.node.Relay(), topic)...)
 			slices.Sort(peers[shard.Index])
 		}
 	}
@@ -187,7 +188,7 @@ func (s *Server) peersByShard(of func(*relay.Relay, string) []peer.ID) map[uint1
 }
 
 func (s *Server) peerStats(w http.ResponseWriter, _ *http.Request) error {
-	peers := s.describe(s.knownPeers()...)
+	peers := s.describePeers(s.knownPeers()...)
 	byState := map[string]int{connected: 0, "NotConnected": 0, "CanConnect": 0, "CannotConnect": 0}
 	byProtocol := make(map[string]int)
 	for _, p := range peers {
@@ -206,8 +207,8 @@ func (s *Server) peerStats(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// countPeers counts the peers of each shard, and the distinct ones of all shards as total.
-func countPeers(byShard map[uint16][]peer.ID, total string) map[string]int {
+// countPeers returns the number of peers of each shard and, under totalKey, the number of distinct peers of all shards.
+func countPeers(byShard map[uint16][]peer.ID, totalKey string) map[string]int {
 	counts, distinct := make(map[string]int), make(map[peer.ID]bool)
 	for shard, peers := range byShard {
 		counts[strconv.Itoa(int(shard))] = len(peers)
@@ -215,6 +216,6 @@ func countPeers(byShard map[uint16][]peer.ID, total string) map[string]int {
 			distinct[id] = true
 		}
 	}
-	counts[total] = len(distinct)
+	counts[totalKey] = len(distinct)
 	return counts
 }

@@ -25,7 +25,7 @@ func TestBusyServer(t *testing.T) {
 			entered <- struct{}{}
 			<-finish
 			return nil
-		}, running}
+		}, needsRunning}
 		for range n {
 			slow.Go(func() { _ = a.serve(r, httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)) })
 			<-entered
@@ -53,7 +53,7 @@ func TestRequestTime(t *testing.T) {
 	}
 	n := start(t, wakuNode(), Options{}).node
 	for _, r := range routes {
-		if r.needs == nothing || r.pattern == "GET "+MessagesPath {
+		if r.needs == needsNothing || r.pattern == "GET "+MessagesPath {
 			continue
 		}
 		want := 20 * time.Second
@@ -69,7 +69,7 @@ func TestRequestTime(t *testing.T) {
 				slots := make(chan struct{}, 1)
 				slots <- struct{}{}
 				defer time.AfterFunc(wait, func() { <-slots }).Stop()
-				s := &Server{node: n, requests: slots, queries: slots}
+				s := &Server{node: n, requestSlots: slots, querySlots: slots}
 				arrival := time.Now()
 				err := s.serve(r, httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))
 				refused := StatusOf(err) == http.StatusServiceUnavailable
@@ -120,8 +120,8 @@ func TestSlowUpload(t *testing.T) {
 				}
 				request := httptest.NewRequest("POST", "/", &slowBody{strings.NewReader(sent), uploadTime})
 				request.Header.Set("Content-Type", "application/json")
-				s := &Server{node: n, requests: slots}
-				if err := s.serve(r, httptest.NewRecorder(), request); err != errPublishTime {
+				s := &Server{node: n, requestSlots: slots}
+				if err := s.serve(r, httptest.NewRecorder(), request); err != errPublishTimeout {
 					t.Errorf("%s ended with the error %v", r.pattern, err)
 				}
 			})

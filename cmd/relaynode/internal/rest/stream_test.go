@@ -96,7 +96,7 @@ func (s *stalled) Write(line []byte) (int, error) {
 func TestSlowReaderIsToldOfEachMissedMessage(t *testing.T) {
 	t.Parallel()
 	const n = 20
-	a := start(t, plainNode("chat"), Options{streamBytes: 3 * 600})
+	a := start(t, plainNode("chat"), Options{maxQueueBytes: 3 * 600})
 	a.connect(start(t, plainNode("chat"), Options{}), "chat")
 	ctx, cancel := context.WithCancel(p2ptest.Deadline(t))
 	defer cancel()
@@ -184,7 +184,7 @@ func TestStreamGetsNoFetchedHistory(t *testing.T) {
 // The live messages have their whole queue, and overtake the missed ones that have filled theirs.
 func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 	const places = 3
-	a := listen(t, plainNode("news"), Options{streamBytes: places * 600})
+	a := listen(t, plainNode("news"), Options{maxQueueBytes: places * 600})
 	f, err := a.feeds.start(nil, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/waku"
 )
 
-// maxSubscriptions bounds the topics that requests make the node remember, for relay and filter each.
+// maxSubscriptions bounds the topics that requests make the node remember. Relay and filter each have this limit.
 const maxSubscriptions = 2 * waku.MaxShards
 
 // configuredTopics returns the topics that a node joins when it starts.
@@ -51,7 +51,7 @@ func checkName(kind, topic string, maxBytes int) error {
 	return nil
 }
 
-// shardOf returns the pubsub topic that autosharding gives a content topic. The node is in Waku mode.
+// shardOf returns the pubsub topic that autosharding gives a content topic. The node must be in Waku mode.
 func (s *Server) shardOf(contentTopic string) (string, error) {
 	w := s.node.Waku()
 	shard, err := waku.Autoshard(contentTopic, w.Cluster, w.NetworkShards)
@@ -61,8 +61,8 @@ func (s *Server) shardOf(contentTopic string) (string, error) {
 	return shard.Topic(), nil
 }
 
-// topicFor returns the pubsub topic for a message: the named one, or else the content topic's
-// shard, or outside Waku mode the node's only topic.
+// topicFor returns the pubsub topic for a message. That is named, unless named is empty. Then it is the shard of
+// contentTopic in Waku mode, and the node's only topic otherwise.
 func (s *Server) topicFor(named, contentTopic string) (string, error) {
 	if named != "" {
 		return named, s.checkTopic(named)
@@ -82,12 +82,12 @@ func (s *Server) topicFor(named, contentTopic string) (string, error) {
 }
 
 func describeJoined(topics []string) string {
-	const most = 8
+	const maxListed = 8
 	switch {
 	case len(topics) == 0:
 		return "the node relays no topic"
-	case len(topics) > most:
-		return fmt.Sprintf("the node relays %s and %d more", strings.Join(topics[:most], ", "), len(topics)-most)
+	case len(topics) > maxListed:
+		return fmt.Sprintf("the node relays %s and %d more", strings.Join(topics[:maxListed], ", "), len(topics)-maxListed)
 	}
 	return "the node relays " + strings.Join(topics, ", ")
 }
