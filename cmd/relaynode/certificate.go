@@ -11,17 +11,17 @@ import (
 	"github.com/msgpath/msgpath/node"
 )
 
-// reloadEvery is how often the certificate's files are read again, so that a renewal needs no restart.
-const reloadEvery = time.Minute
+// certReloadInterval is how often the certificate's files are read again, so that a renewal needs no restart.
+const certReloadInterval = time.Minute
 
-// A certificate is the one for secure WebSocket, as its files had it last.
+// A certificate holds the TLS certificate for secure WebSocket, and reloads it from its files.
 type certificate struct {
 	certFile, keyFile string
 	logger            *slog.Logger // set before the node listens
 
-	mu      sync.Mutex
-	current *tls.Certificate
-	read    time.Time
+	mu              sync.Mutex
+	current         *tls.Certificate
+	lastLoadAttempt time.Time
 }
 
 // setTLS applies --tls-cert and --tls-key.
@@ -34,11 +34,11 @@ func (f *flags) setTLS(o *node.Options) error {
 	if f.TLSCert == "" || f.TLSKey == "" {
 		return errors.New("--tls-cert and --tls-key: give both")
 	}
-	return wrong("--tls-cert and --tls-key", f.certificate.load())
+	return flagError("--tls-cert and --tls-key", f.certificate.load())
 }
 
 func (c *certificate) load() error {
-	c.read = time.Now()
+	c.lastLoadAttempt = time.Now()
 	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
 	if err != nil {
 		return fmt.Errorf("want a certificate chain and its key in PEM: %w", err)
@@ -47,11 +47,12 @@ func (c *certificate) load() error {
 	return nil
 }
 
-// get keeps the last certificate if the files are unusable, as they are halfway through a renewal.
+// get returns the certificate for a handshake, after reloading it if certReloadInterval has passed. It keeps the
+// previous certificate if the files are unusable, as they are halfway through a renewal.
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.read) >= reloadEvery {
+	if time.Since(c.lastLoadAttempt) >= certReloadInterval {
 		if err := c.load(); err != nil {
 			c.logger.Warn("certificate not reloaded, the last one stays in use", "file", c.certFile, "error", err)
 		}

@@ -57,12 +57,12 @@ func TestCertificateIsRenewed(t *testing.T) {
 		}
 		writeCertificate(t, 2)
 		serves(1)
-		time.Sleep(reloadEvery)
+		time.Sleep(certReloadInterval)
 		serves(2)
 		if err := os.Remove("key.pem"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(reloadEvery)
+		time.Sleep(certReloadInterval)
 		serves(2)
 		if len(log) != 1 {
 			t.Error("no warning")

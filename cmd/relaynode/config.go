@@ -12,58 +12,61 @@ import (
 	"github.com/msgpath/msgpath/internal/textfile"
 )
 
-const maxConfig = 1 << 20 // bytes
+const maxConfigBytes = 1 << 20
 
-// readFile reads a config file: TOML, as nwaku's is, with the flags' names as keys. It uses the parser
-// directly, since toml.Unmarshal does not tell the line of a key.
+// readFile reads a config file into s. The file is TOML, like nwaku's, and its keys are the names of flags.
+// readFile uses the parser directly, since toml.Unmarshal does not report the line of a key.
 //
 //msgpath:uncounted settings, not messages
 func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	text, err := textfile.Read(name)
 	if err != nil {
-		return wrong("--config", err)
+		return flagError("--config", err)
 	}
-	if name = textfile.Name(name); len(text) > maxConfig {
-		return fmt.Errorf("--config: %s: over %d bytes: not a config file", name, maxConfig)
+	if name = textfile.Name(name); len(text) > maxConfigBytes {
+		return fmt.Errorf("--config: %s: over %d bytes: not a config file", name, maxConfigBytes)
 	}
 	if text, err = textfile.Decode(text); err != nil {
 		return fmt.Errorf("--config: %s: %w", name, err)
 	}
-	if len(bytes.TrimSpace(text)) == 0 { // as a failed template leaves it; the defaults would join another network
+	// A failed template can leave the file empty, and with the defaults the node would join another network.
+	if len(bytes.TrimSpace(text)) == 0 {
 		return fmt.Errorf("--config: %s is empty: write settings or a comment into it, or leave out --config", name)
 	}
 	const maxErrors = 20
 	var errs []error
 	var p unstable.Parser
-	origin := func(r unstable.Range) string { return fmt.Sprintf("%s:%d", name, p.Shape(r).Start.Line) }
+	originOf := func(r unstable.Range) string { return fmt.Sprintf("%s:%d", name, p.Shape(r).Start.Line) }
 	for p.Reset(text); len(errs) < maxErrors && p.NextExpression(); {
 		key := p.Expression().Key()
 		key.Next()
-		at := origin(key.Node().Raw)
+		origin := originOf(key.Node().Raw)
 		if p.Expression().Kind != unstable.KeyValue || !key.IsLast() {
-			errs = append(errs, fmt.Errorf("%s: a table or dotted key: want only lines such as log-level = \"info\"", at))
-		} else if err := s.add(string(key.Node().Data), p.Expression().Value(), at, flags); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", at, err))
+			errs = append(errs, fmt.Errorf("%s: a table or dotted key: want only lines such as log-level = \"info\"",
+				origin))
+		} else if err := s.addFileSetting(string(key.Node().Data), p.Expression().Value(), origin, flags); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", origin, err))
 		}
 	}
-	if syntax, ok := errors.AsType[*unstable.ParserError](p.Error()); ok { // its line is not shown: it may hold a password
+	// The error does not quote the offending line, which may hold a password.
+	if syntaxErr, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
 		errs = append(errs, fmt.Errorf("%s: %s: want TOML, with text, times and sizes in quotes, such as retain-age = \"48h\"",
-			origin(p.Range(syntax.Highlight)), syntax.Message))
+			originOf(p.Range(syntaxErr.Highlight)), syntaxErr.Message))
 	} else if p.Error() != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", name, p.Error()))
 	}
 	return errors.Join(errs...)
 }
 
-// add takes one key of the file.
+// addFileSetting checks one key and value of the config file, and adds them to s.
 //
 //msgpath:uncounted settings, not messages
-func (s *settings) add(key string, value *unstable.Node, origin string, flags map[string]*kong.Flag) error {
-	s.texts = append(s.texts, key)
+func (s *settings) addFileSetting(key string, value *unstable.Node, origin string, flags map[string]*kong.Flag) error {
+	s.textsToRedact = append(s.textsToRedact, key)
 	flag := flags[key]
 	if flag == nil {
-		if meant := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(key, "-"), "_", "-")); flags[meant] != nil {
-			return fmt.Errorf("unknown key %q: did you mean %q?", key, meant)
+		if suggestion := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(key, "-"), "_", "-")); flags[suggestion] != nil {
+			return fmt.Errorf("unknown key %q: did you mean %q?", key, suggestion)
 		}
 		if advice := nwakuAdvice(key); advice != "" {
 			return fmt.Errorf("%.64q is a key of nwaku: %s", key, advice)
@@ -90,7 +93,7 @@ func (s *settings) add(key string, value *unstable.Node, origin string, flags ma
 		default:
 			return fmt.Errorf("%s: want text in quotes, a number, true or false; only repeatable flags take a list of them", key)
 		}
-		s.texts = append(s.texts, text)
+		s.textsToRedact = append(s.textsToRedact, text)
 		if flag.IsSlice() && flag.Tag.Sep == ',' {
 			v.values = append(v.values, splitList(text)...)
 		} else {

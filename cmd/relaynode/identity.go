@@ -18,13 +18,12 @@ import (
 	"github.com/msgpath/msgpath/internal/textfile"
 )
 
-// maxIdentity is the largest identity file in bytes. The largest key, RSA of 8192 bits,
-// takes less than 5,000.
-const maxIdentity = 16 << 10
+// maxIdentityBytes limits the size of an identity file. The largest key, RSA of 8192 bits, takes less than 5,000 bytes.
+const maxIdentityBytes = 16 << 10
 
-// identity returns the private key in the file called name. It creates a missing file
-// with a key of keyType, and never changes an existing one.
-func identity(name string, keyType int, logger *slog.Logger) (crypto.PrivKey, error) {
+// loadOrCreateIdentity returns the private key in the file called name. If the file is missing, it creates the file
+// with a new key of keyType. It never changes an existing file.
+func loadOrCreateIdentity(name string, keyType int, logger *slog.Logger) (crypto.PrivKey, error) {
 	key, mode, err := loadIdentity(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		key, err = createIdentity(name, keyType)
@@ -32,7 +31,7 @@ func identity(name string, keyType int, logger *slog.Logger) (crypto.PrivKey, er
 			logger.Info("identity created", "file", name)
 			return key, nil
 		}
-		if errors.Is(err, fs.ErrExist) { // another process was faster
+		if errors.Is(err, fs.ErrExist) { // another process created the file first
 			key, mode, err = loadIdentity(name)
 		}
 	}
@@ -51,8 +50,9 @@ func isOpenToOthers(mode fs.FileMode, goos string) bool {
 // loadIdentity returns the key in the file called name, and the file's
 // permissions.
 func loadIdentity(name string) (crypto.PrivKey, fs.FileMode, error) {
-	data, mode, err := readIdentity(name)
-	if errors.Is(err, fs.ErrNotExist) && hexKey(name) != nil { // the key would become the name of a file with another key
+	data, mode, err := readIdentityFile(name)
+	// If the user gave a key in place of a file name, the node must not create a new key in a file of that name.
+	if errors.Is(err, fs.ErrNotExist) && decodeHexKey(name) != nil {
 		return nil, 0, errors.New("this is a key and not a file name: write it into a file, and name that")
 	} else if err != nil {
 		return nil, 0, fmt.Errorf("read identity file %q: %w", name, err)
@@ -66,8 +66,8 @@ func loadIdentity(name string) (crypto.PrivKey, fs.FileMode, error) {
 
 // parseKey reads libp2p's protobuf format, or the value of nwaku's --nodekey.
 func parseKey(data []byte) (crypto.PrivKey, error) {
-	text, _ := textfile.Decode(data) // protobuf need not be text
-	raw := hexKey(string(text))
+	text, _ := textfile.Decode(data) // the error is ignored, since a protobuf key need not be valid text
+	raw := decodeHexKey(string(text))
 	if raw == nil {
 		return crypto.UnmarshalPrivateKey(data)
 	}
@@ -81,8 +81,8 @@ func parseKey(data []byte) (crypto.PrivKey, error) {
 	return key, nil
 }
 
-// hexKey returns the bytes of 64 hexadecimal digits with an optional 0x, and nil for other text.
-func hexKey(text string) []byte {
+// decodeHexKey decodes 64 hexadecimal digits with an optional 0x. It returns nil for other text.
+func decodeHexKey(text string) []byte {
 	raw, err := hex.DecodeString(strings.TrimPrefix(strings.TrimSpace(text), "0x"))
 	if err != nil || len(raw) != 32 {
 		return nil
@@ -90,7 +90,7 @@ func hexKey(text string) []byte {
 	return raw
 }
 
-func readIdentity(name string) ([]byte, fs.FileMode, error) {
+func readIdentityFile(name string) ([]byte, fs.FileMode, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, 0, err
@@ -103,20 +103,20 @@ func readIdentity(name string) ([]byte, fs.FileMode, error) {
 	if !info.Mode().IsRegular() {
 		return nil, 0, errors.New("not a regular file")
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxIdentity+1))
+	data, err := io.ReadAll(io.LimitReader(f, maxIdentityBytes+1))
 	switch {
 	case err != nil:
 		return nil, 0, err
 	case len(data) == 0:
 		return nil, 0, errors.New("empty: not a libp2p private key")
-	case len(data) > maxIdentity:
-		return nil, 0, fmt.Errorf("over %d bytes: not a libp2p private key", maxIdentity)
+	case len(data) > maxIdentityBytes:
+		return nil, 0, fmt.Errorf("over %d bytes: not a libp2p private key", maxIdentityBytes)
 	}
 	return data, info.Mode(), nil
 }
 
-// createIdentity writes a new key to the file called name. Nobody ever reads a
-// part of the key. If the file exists, the error wraps fs.ErrExist.
+// createIdentity writes a new key to the file called name. The file appears atomically, so no reader
+// sees a partial key. If the file exists, the error wraps fs.ErrExist.
 func createIdentity(name string, keyType int) (crypto.PrivKey, error) {
 	key, _, err := crypto.GenerateKeyPair(keyType, 0)
 	if err != nil {
@@ -126,15 +126,15 @@ func createIdentity(name string, keyType int) (crypto.PrivKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make identity: %w", err)
 	}
-	if err := writeNew(name, data); err != nil {
+	if err := writeNewFile(name, data); err != nil {
 		return nil, fmt.Errorf("create identity file %q: %w", name, err)
 	}
 	return key, nil
 }
 
-// writeNew writes a temporary file and links it to name, which fails if name exists. Then
-// it syncs the directory, so that the name outlasts a crash of the machine.
-func writeNew(name string, data []byte) (err error) {
+// writeNewFile writes data to a temporary file and links it to name, which fails if name exists. Then
+// it syncs the directory, so that the name survives a crash of the machine.
+func writeNewFile(name string, data []byte) (err error) {
 	dir := filepath.Dir(name)
 	f, err := os.CreateTemp(dir, ".identity-*") // mode 0600
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // off turns the garbage collector or the memory limit off, as in GOGC and GOMEMLIMIT.
 const off = "off"
 
-// parseGOGC parses a percentage as GOGC does. off is -1.
+// parseGOGC parses a percentage as GOGC does. It returns -1 for "off".
 func parseGOGC(text string) (percent int, err error) {
 	if text == off {
 		return -1, nil
@@ -25,14 +25,13 @@ func parseGOGC(text string) (percent int, err error) {
 	return int(n), nil
 }
 
-// sizes are the units of GOMEMLIMIT, the longest names first.
-var sizes = []struct {
+// sizeUnits are the units of GOMEMLIMIT, the longest names first.
+var sizeUnits = []struct {
 	unit  string
 	bytes int64
 }{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"B", 1}, {"", 1}}
 
-// parseMemoryLimit parses a number of bytes as GOMEMLIMIT does. off is the greatest
-// number.
+// parseMemoryLimit parses a number of bytes as GOMEMLIMIT does. It returns math.MaxInt64 for "off".
 func parseMemoryLimit(text string) (bytes int64, err error) {
 	if text == off {
 		return math.MaxInt64, nil
@@ -45,7 +44,7 @@ func parseMemoryLimit(text string) (bytes int64, err error) {
 
 // parseSize parses a number of bytes with one of GOMEMLIMIT's units.
 func parseSize(text string) (bytes int64, err error) {
-	for _, s := range sizes {
+	for _, s := range sizeUnits {
 		number, ok := strings.CutSuffix(text, s.unit)
 		if !ok {
 			continue
@@ -59,17 +58,17 @@ func parseSize(text string) (bytes int64, err error) {
 	return 0, fmt.Errorf("%q: want a size, for example 512MiB or 2GiB", text)
 }
 
-// checkMemory reports everything wrong with the flags of the garbage collector.
-// Without a collector and a memory limit the kernel would end the process.
-func (f flags) checkMemory() error {
+// checkGCFlags reports everything wrong with --gogc and --memory-limit. It refuses --gogc off without
+// a memory limit, since the heap would grow until the kernel kills the process.
+func (f flags) checkGCFlags() error {
 	var errs []error
 	if f.GOGC != "" {
 		_, err := parseGOGC(f.GOGC)
-		errs = append(errs, wrong("--gogc", err))
+		errs = append(errs, flagError("--gogc", err))
 	}
 	if f.MemoryLimit != "" {
 		_, err := parseMemoryLimit(f.MemoryLimit)
-		errs = append(errs, wrong("--memory-limit", err))
+		errs = append(errs, flagError("--memory-limit", err))
 	}
 	if f.GOGC == off && (f.MemoryLimit == off || f.MemoryLimit == "" && debug.SetMemoryLimit(-1) == math.MaxInt64) {
 		errs = append(errs, errors.New("--gogc: off needs a --memory-limit: nothing would ever be collected"))
@@ -77,9 +76,9 @@ func (f flags) checkMemory() error {
 	return errors.Join(errs...)
 }
 
-// setMemory sets the garbage collector by the flags, which are valid. Without a flag
-// the runtime's own setting stays, from GOGC or GOMEMLIMIT.
-func (f flags) setMemory(logger *slog.Logger) {
+// applyGCFlags applies --gogc and --memory-limit, which must be valid. If a flag is not set,
+// the runtime keeps its own setting, from GOGC or GOMEMLIMIT.
+func (f flags) applyGCFlags(logger *slog.Logger) {
 	if f.GOGC != "" {
 		percent, _ := parseGOGC(f.GOGC)
 		debug.SetGCPercent(percent)

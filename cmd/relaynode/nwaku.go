@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// A counterpart says what takes the place of some flags of nwaku.
+// A counterpart says what to use in place of some of nwaku's flags.
 type counterpart struct {
 	flags  string // separated by spaces; a * stands for any text
 	advice string // with code in backticks
 }
 
-// counterparts has nwaku's flags, except those that have the same name here. The first match counts.
-// TestNwakuFlagsInManual writes the table in docs/waku.md from it.
+// counterparts lists nwaku's flags, except those that have the same name in relaynode. The first match wins.
+// TestNwakuFlagsInManual generates the table in docs/waku.md from this list.
 var counterparts = []counterpart{
 	{"config-file", "use `--config`, whose keys are the flags of `relaynode`"},
 	{"cluster-id", "use `--network waku --cluster N`"},
@@ -52,7 +52,7 @@ var counterparts = []counterpart{
 	{"agent-string dns-addrs-name-server keep-alive metrics-logging mix mixkey mixnode protected-shard relay-client relay-service-ratio relay-shard-manager", "no counterpart"},
 }
 
-// nwakuAdvice returns what to use for a flag of nwaku, "" for another name.
+// nwakuAdvice returns what to use in place of an nwaku flag, or "" if flag is not in counterparts.
 func nwakuAdvice(flag string) string {
 	for _, c := range counterparts {
 		if slices.ContainsFunc(strings.Fields(c.flags), func(pattern string) bool {
@@ -66,7 +66,7 @@ func nwakuAdvice(flag string) string {
 }
 
 // refuseNwakuFlags returns an error for each flag of nwaku in a command line, so that one attempt
-// shows all that has to change. It leaves out the values, which may be keys.
+// shows all that has to change. It leaves out the flags' values, which may be private keys.
 func refuseNwakuFlags(args []string) error {
 	var errs []error
 	seen := make(map[string]bool)

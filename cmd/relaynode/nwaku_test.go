@@ -46,7 +46,7 @@ func TestNwakuFlagsGetAdvice(t *testing.T) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
-		for _, ours := range flagName.FindAllString(c.advice, -1) {
+		for _, ours := range flagNamePattern.FindAllString(c.advice, -1) {
 			if got := refusal(ours); strings.Contains(got, "unknown flag") || strings.Contains(got, "flag of nwaku") {
 				t.Errorf("the advice for %s names %s: %s", c.flags, ours, got)
 			}

@@ -16,15 +16,16 @@ import (
 
 var errMissingUnit = errors.New("would delete most of the archive")
 
-// checkRetainSize warns of a small --retain-size without a unit, which was probably forgotten. The error wraps
-// errMissingUnit if the limit would delete most of the archive. A node that has run with the limit passes.
+// checkRetainSize warns about a small --retain-size whose unit was probably forgotten. If the limit would delete most
+// of the archive, it returns an error that wraps errMissingUnit instead. An archive that a node has already kept
+// within this limit passes the check.
 func (f flags) checkRetainSize(ctx context.Context, o node.Options, logger *slog.Logger) error {
 	limit := o.Retention.Bytes
 	if limit == 0 || limit >= 1<<20 || strings.HasSuffix(f.RetainSize, "B") {
 		return nil
 	}
 	remedy := fmt.Sprintf("add a unit, as in %[1]dMiB or %[1]dGiB, or write %[1]dB if you mean bytes", limit)
-	backend, err := openStored(ctx, o.Archive, logger)
+	backend, err := openPersistentArchive(ctx, o.Archive, logger)
 	if err != nil {
 		return err
 	}
@@ -41,8 +42,8 @@ func (f flags) checkRetainSize(ctx context.Context, o node.Options, logger *slog
 	return nil
 }
 
-// openStored opens an archive as a node would. It returns nil for one in memory.
-func openStored(ctx context.Context, name string, logger *slog.Logger) (archive.Backend, error) {
+// openPersistentArchive opens the archive called name as a node would. It returns nil for an archive in memory.
+func openPersistentArchive(ctx context.Context, name string, logger *slog.Logger) (archive.Backend, error) {
 	if postgres.IsURL(name) {
 		return postgres.Options{Logger: logger}.Open(ctx, name)
 	}
@@ -53,11 +54,12 @@ func openStored(ctx context.Context, name string, logger *slog.Logger) (archive.
 	return sqlite.Options{Exclusive: true, Logger: logger}.Open(ctx, file)
 }
 
-// holdsMoreThan reports whether the messages of an archive take more than a small number of bytes. It leaves out one
-// batch of the largest: a node makes room before each insert, so it can stop with that much above its limit.
-func holdsMoreThan(ctx context.Context, b archive.Backend, bytes int64) (bool, error) {
-	enough := int(bytes/archive.RowBytes) + 1 + archive.DefaultBatch
-	rows, err := b.Select(ctx, archive.Selection{Sizes: true, Limit: enough})
+// holdsMoreThan reports whether the messages in b take more than limit bytes. The limit must be small, since it
+// determines how many rows are read. The largest archive.DefaultBatch of those rows do not count: a node makes room
+// before it inserts a batch, so it can stop with one batch more than its retention allows.
+func holdsMoreThan(ctx context.Context, b archive.Backend, limit int64) (bool, error) {
+	maxRows := int(limit/archive.RowBytes) + 1 + archive.DefaultBatch
+	rows, err := b.Select(ctx, archive.Selection{Sizes: true, Limit: maxRows})
 	if err != nil || len(rows) <= archive.DefaultBatch {
 		return false, err
 	}
@@ -70,5 +72,5 @@ func holdsMoreThan(ctx context.Context, b archive.Backend, bytes int64) (bool, e
 	for _, size := range sizes[:len(sizes)-archive.DefaultBatch] {
 		held += size
 	}
-	return held > bytes, nil
+	return held > limit, nil
 }

@@ -23,32 +23,32 @@ func (s subscribeCommand) run(ctx context.Context, con console) error {
 	}
 	defer c.Close()
 	var printed uint
-	var gaps error
+	var gapErr error
 	for e, err := range c.Subscribe(ctx, s.Topic, s.ContentTopic) {
 		switch {
-		case err != nil && gaps != nil && ctx.Err() != nil:
-			return gaps
+		case err != nil && gapErr != nil && ctx.Err() != nil:
+			return gapErr
 		case err != nil:
 			return err
 		case e.Subscribed != nil:
-			con.say("subscribed to %s", strings.Join(e.Subscribed.PubsubTopics, ", "))
+			con.logf("subscribed to %s", strings.Join(e.Subscribed.PubsubTopics, ", "))
 			if e.Subscribed.Peers == 0 {
-				con.say("the node has no peer there yet, so nothing can arrive")
+				con.logf("the node has no peer there yet, so nothing can arrive")
 			}
 		case e.Gap != nil && e.Gap.Missed == 0:
-			gaps = errGaps
-			con.say("messages may be missing: %s", e.Gap.Reason)
+			gapErr = errGaps
+			con.logf("messages may be missing: %s", e.Gap.Reason)
 		case e.Gap != nil:
-			gaps = errGaps
-			con.say("missed up to %d messages: %s", e.Gap.Missed, e.Gap.Reason)
+			gapErr = errGaps
+			con.logf("missed up to %d messages: %s", e.Gap.Missed, e.Gap.Reason)
 		case e.Message != nil:
 			if err := s.print(con.stdout, e.Entry); err != nil {
 				return err
 			}
 			if printed++; printed == s.Count {
-				return gaps
+				return gapErr
 			}
 		}
 	}
-	return gaps
+	return gapErr
 }

@@ -1,3 +1,3 @@
-// Package restclient is the client of the API that package rest serves, with the lines that
-// relaynode publish reads and that subscribe and query print.
+// Package restclient is the client of the API that package rest serves. It also parses the input of
+// relaynode publish, and formats the output of relaynode subscribe and query.
 package restclient
