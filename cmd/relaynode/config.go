@@ -23,7 +23,8 @@ func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	if err != nil {
 		return flagError("--config", err)
 	}
-	if name = textfile.Name(name); len(text) > maxConfigBytes {
+	name = textfile.Name(name)
+	if len(text) > maxConfigBytes {
 		return fmt.Errorf("--config: %s: over %d bytes: not a config file", name, maxConfigBytes)
 	}
 	if text, err = textfile.Decode(text); err != nil {
@@ -37,7 +38,8 @@ func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	var errs []error
 	var p unstable.Parser
 	originOf := func(r unstable.Range) string { return fmt.Sprintf("%s:%d", name, p.Shape(r).Start.Line) }
-	for p.Reset(text); len(errs) < maxErrors && p.NextExpression(); {
+	p.Reset(text)
+	for len(errs) < maxErrors && p.NextExpression() {
 		key := p.Expression().Key()
 		key.Next()
 		origin := originOf(key.Node().Raw)
@@ -65,7 +67,8 @@ func (s *settings) addFileSetting(key string, value *unstable.Node, origin strin
 	s.textsToRedact = append(s.textsToRedact, key)
 	flag := flags[key]
 	if flag == nil {
-		if suggestion := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(key, "-"), "_", "-")); flags[suggestion] != nil {
+		suggestion := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(key, "-"), "_", "-"))
+		if flags[suggestion] != nil {
 			return fmt.Errorf("unknown key %q: did you mean %q?", key, suggestion)
 		}
 		if advice := nwakuAdvice(key); advice != "" {

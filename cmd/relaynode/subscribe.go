@@ -45,7 +45,8 @@ func (s subscribeCommand) run(ctx context.Context, con console) error {
 			if err := s.print(con.stdout, e.Entry); err != nil {
 				return err
 			}
-			if printed++; printed == s.Count {
+			printed++
+			if printed == s.Count {
 				return gapErr
 			}
 		}
