@@ -50,7 +50,7 @@ func (g *local) hashOf(identity uint64) (_ *openHash, isOpen bool) {
 			spare = h
 		case h.identity == identity:
 			return h, true
-		case spare.whole[wholeBusy] != 0: // keep spare: one of its methods is running, so it wraps the requested hash
+		case spare.whole[wholeBusy] != 0: // spare is in a method, so it wraps the requested hash and must not be reused
 			spare = h
 		}
 	}

@@ -19,8 +19,8 @@ type work struct {
 }
 
 // keys returns the two keys of w in recentWork. input is the fingerprint of w's input. An event repeats an earlier one
-// if both have the same message and input, and either the same goroutine or the same address. A goroutine that has
-// not begun a message is assumed to work on the latest message.
+// if both have the same message and input, and either the same goroutine or the same address. A goroutine that is
+// outside of any message is assumed to work on the latest message.
 func (w work) keys(input uint64) (goroutineKey, addressKey uint64) {
 	g := goroutine()
 	message := g.message
