@@ -30,8 +30,9 @@ func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return badRequest(err)
 		}
+		p = s.addStaticPeer(p)
 		// A light client dials for each request, and the node redials its configured peers itself.
-		if p = s.addStaticPeer(p); !s.noRelay && !slices.Contains(s.configuredPeers, p.ID) {
+		if !s.noRelay && !slices.Contains(s.configuredPeers, p.ID) {
 			s.redial(p)
 		}
 	}

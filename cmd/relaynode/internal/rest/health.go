@@ -51,10 +51,13 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 		h.Node = shuttingDown
 	default:
 		var problem string
-		if h.Node = ready; s.node.Readiness() != nil {
-			h.Node, problem = notReady, fmt.Sprint(s.node.Readiness())
+		h.Node = ready
+		if s.node.Readiness() != nil {
+			h.Node = notReady
+			problem = fmt.Sprint(s.node.Readiness())
 		}
-		h.Connection, h.Protocols = s.connectionStatus(), s.protocolsHealth(problem)
+		h.Connection = s.connectionStatus()
+		h.Protocols = s.protocolsHealth(problem)
 	}
 	writeJSON(w, http.StatusOK, h)
 	return nil
@@ -66,7 +69,8 @@ func (s *Server) connectionStatus() string {
 		return "Disconnected"
 	}
 	if s.noRelay {
-		if s.clientProblem(filter.SubscribeProtocol) != "" || s.clientProblem(lightpush.Protocol) != "" && s.clientProblem(lightpush.LegacyProtocol) != "" {
+		if s.clientProblem(filter.SubscribeProtocol) != "" ||
+			s.clientProblem(lightpush.Protocol) != "" && s.clientProblem(lightpush.LegacyProtocol) != "" {
 			return "PartiallyConnected"
 		}
 		return "Connected"

@@ -81,7 +81,8 @@ func (s *Server) describePeers(ids ...peer.ID) []peerInfo {
 func (s *Server) addressOf(id peer.ID) multiaddr.Multiaddr {
 	var remoteAddr multiaddr.Multiaddr
 	for _, c := range s.node.Host().Network().ConnsToPeer(id) {
-		if remoteAddr = c.RemoteMultiaddr(); c.Stat().Direction == network.DirOutbound {
+		remoteAddr = c.RemoteMultiaddr()
+		if c.Stat().Direction == network.DirOutbound {
 			return remoteAddr
 		}
 	}
@@ -151,7 +152,9 @@ func (s *Server) meshPeers(w http.ResponseWriter, r *http.Request) error {
 	return s.topicPeers(w, r, (*relay.Relay).MeshPeers)
 }
 
-func (s *Server) topicPeers(w http.ResponseWriter, r *http.Request, peersOf func(*relay.Relay, string) []peer.ID) error {
+func (s *Server) topicPeers(
+	w http.ResponseWriter, r *http.Request, peersOf func(*relay.Relay, string) []peer.ID,
+) error {
 	shard, named, err := shardInPath(r)
 	if err != nil {
 		return err
