@@ -113,7 +113,10 @@ func TestReadTraceErrors(t *testing.T) {
 		return strings.Replace(whole, old, by, 1)
 	}
 	for _, test := range []struct{ text, want string }{
-		{change("msgpath trace 1", "msgpath trace 5"), `line 1: "msgpath trace 5" is a trace of another version, and this msgpath reads 1 to 4`},
+		{
+			change("msgpath trace 1", "msgpath trace 5"),
+			`line 1: "msgpath trace 5" is a trace of another version, and this msgpath reads 1 to 4`,
+		},
 		{change("msgpath trace 1\n", "\ufeffmsgpath trace 2\r\n"), "was converted as text"},
 		{whole[:strings.Index(whole, "\nbuffers")+12], "the file ends"},
 		{whole[:strings.Index(whole, "buffers")], "a whole trace ends with the line \"lost\""},
