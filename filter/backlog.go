@@ -7,42 +7,44 @@ import (
 )
 
 // A backlog bounds the bytes in the peers' queues. Many slow peers with different topics could each
-// fill their own, so all get less room while the queues together hold much.
+// fill their own queue, so the limit per peer is lowered while the total is high.
 type backlog struct {
-	perPeer int64        // Options.QueueBytes; 0: no bound
-	assured int          // so many messages may wait for a peer, whatever their size
-	total   atomic.Int64 // of the messages that wait, each counted once
+	maxBytesPerPeer int64        // Options.QueueBytes; 0 means no limit
+	minMessages     int          // this many messages may wait for a peer even if they exceed the byte limit
+	totalBytes      atomic.Int64 // size of all queued messages; a message in several queues counts once
 }
 
+// While a backlog holds at least as many bytes as crowdedFullQueues full queues, the byte limit of each peer is
+// divided by crowdedLimitDivisor.
 const (
-	crowdedQueues = 32 // the total, in full queues, from which peers get less
-	crowdedShare  = 16 // by which their room is then divided
+	crowdedFullQueues   = 32
+	crowdedLimitDivisor = 16
 )
 
-// A queue has frames that wait for one peer.
+// A queue holds the frames that wait to be pushed to one peer.
 type queue struct {
 	backlog *backlog
 	frames  *fifo.Queue[*frame]
-	bytes   atomic.Int64 // of the messages in frames
+	bytes   atomic.Int64 // total size of the messages in frames
 }
 
-// newQueue returns a queue for up to places frames, whose bytes count in b.
-func (b *backlog) newQueue(places int) *queue {
-	return &queue{backlog: b, frames: fifo.New[*frame](places)}
+// newQueue returns a queue for up to capacity frames, whose bytes count towards b's total.
+func (b *backlog) newQueue(capacity int) *queue {
+	return &queue{backlog: b, frames: fifo.New[*frame](capacity)}
 }
 
-// push reports whether q has taken f. An empty queue takes a message of any size.
+// push appends f to q if there is room, and reports whether it did. An empty queue accepts a message of any size.
 func (q *queue) push(f *frame) bool {
 	b := q.backlog
-	size, room := int64(len(f.data)), b.perPeer
-	if b.total.Load() >= crowdedQueues*room {
-		room /= crowdedShare
+	size, maxBytes := int64(len(f.data)), b.maxBytesPerPeer
+	if b.totalBytes.Load() >= crowdedFullQueues*maxBytes {
+		maxBytes /= crowdedLimitDivisor
 	}
-	if f.holders.Add(1) == 1 {
-		b.total.Add(size)
+	if f.queueRefs.Add(1) == 1 {
+		b.totalBytes.Add(size)
 	}
-	queued := q.bytes.Add(size)
-	fits := b.perPeer == 0 || queued <= room || queued == size || q.frames.Len() < b.assured
+	queuedBytes := q.bytes.Add(size)
+	fits := b.maxBytesPerPeer == 0 || queuedBytes <= maxBytes || queuedBytes == size || q.frames.Len() < b.minMessages
 	if fits && q.frames.Push(f) {
 		return true
 	}
@@ -59,11 +61,11 @@ func (q *queue) pop() (*frame, bool) {
 	return f, ok
 }
 
-// release notes that f does not wait in q any more.
+// release undoes push's accounting for f, which has left q or did not fit.
 func (q *queue) release(f *frame) {
 	size := int64(len(f.data))
 	q.bytes.Add(-size)
-	if f.holders.Add(-1) == 0 {
-		q.backlog.total.Add(-size)
+	if f.queueRefs.Add(-1) == 0 {
+		q.backlog.totalBytes.Add(-size)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 func TestBacklogOfManyPeers(t *testing.T) {
 	const size, perQueue, peers = 100, 64, 1000
-	b := backlog{perPeer: perQueue * size}
+	b := backlog{maxBytesPerPeer: perQueue * size}
 	data := make([]byte, size)
 	queues := make([]*queue, peers)
 	for i := range queues {
@@ -43,8 +43,8 @@ func TestBacklogOfManyPeers(t *testing.T) {
 			q.push(f)
 		}
 	}
-	if got := drain(); got != peers*perQueue || b.total.Load() != 0 {
-		t.Errorf("%d copies of one burst waited, want %d; %d bytes remain", got, peers*perQueue, b.total.Load())
+	if got := drain(); got != peers*perQueue || b.totalBytes.Load() != 0 {
+		t.Errorf("%d copies of one burst waited, want %d; %d bytes remain", got, peers*perQueue, b.totalBytes.Load())
 	}
 }
 

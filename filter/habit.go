@@ -7,26 +7,26 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A habit is how a client reads pushes. No one way suits all: go-waku reads one push from a stream and
-// discards the rest, js-waku takes only 100 streams on a connection, and nwaku 10 at once.
-type habit uint8
+// A readHabit is how a client reads pushes. No one way of pushing suits all clients: go-waku reads one push from a
+// stream and discards the rest, js-waku accepts only 100 streams on a connection, and nwaku 10 at once.
+type readHabit uint8
 
 const (
-	undecided   habit = iota // before the first stream
-	readsAll                 // it reads until the stream ends
-	readsOne                 // it reads one push and closes the stream
-	presumedAll              // readsAll until it closes a stream
-	toProbe                  // readsOne if it closes the first stream within Options.Probe, or else presumedAll
+	habitUnknown     readHabit = iota // no stream has been opened yet
+	readsAll                          // the client reads until the stream ends
+	readsOne                          // the client reads one push and closes the stream
+	presumedReadsAll                  // treated as readsAll; becomes readsOne if the client closes a stream
+	needsProbe                        // readsOne if the first stream is closed within Options.Probe, else presumedReadsAll
 )
 
-// guessHabit judges a client by its muxer and its agent string, which applications can change.
-func (s *Server) guessHabit(c network.Conn) habit {
-	stored, _ := s.host.Peerstore().Get(c.RemotePeer(), "AgentVersion") // an error means none
+// guessHabit guesses a client's readHabit from its muxer and its agent string. Applications can change that string.
+func (s *Server) guessHabit(c network.Conn) readHabit {
+	stored, _ := s.host.Peerstore().Get(c.RemotePeer(), "AgentVersion") // an error means that no agent string is known
 	agent, _ := stored.(string)
 	return habitOf(string(c.ConnState().StreamMultiplexer), agent, s.opts.Probe > 0)
 }
 
-func habitOf(muxer, agent string, probe bool) habit {
+func habitOf(muxer, agent string, canProbe bool) readHabit {
 	if strings.HasPrefix(muxer, "/mplex/") { // js-waku's only muxer, which go-waku lacks
 		return readsAll
 	}
@@ -38,17 +38,17 @@ func habitOf(muxer, agent string, probe bool) habit {
 			return readsAll
 		}
 	}
-	if probe {
-		return toProbe
+	if canProbe {
+		return needsProbe
 	}
-	return presumedAll
+	return presumedReadsAll
 }
 
-// go-waku resets a server's streams beyond 15 a second after a burst of 20. The pace stays below that,
-// because streams do not arrive as evenly as they are opened.
+// Limits on opening streams to go-waku, which resets a server's streams beyond 15 a second after a burst of 20.
+// The limits are lower than go-waku's, because streams do not arrive as evenly as they are opened.
 const (
-	paceRate  = 14
-	paceBurst = 15
+	maxStreamRate  = 14 // streams a second
+	maxStreamBurst = 15
 )
 
-func newPace() *rate.Limiter { return rate.NewLimiter(paceRate, paceBurst) }
+func newStreamLimiter() *rate.Limiter { return rate.NewLimiter(maxStreamRate, maxStreamBurst) }

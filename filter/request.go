@@ -18,42 +18,42 @@ import (
 
 // refusal is the error of a request that is refused.
 type refusal struct {
-	why  Refusal
-	desc string
+	cause Refusal
+	desc  string
 }
 
 func (r *refusal) Error() string { return r.desc }
 
-func refuse(why Refusal, format string, args ...any) error {
-	return &refusal{why, fmt.Sprintf(format, args...)}
+func refuse(cause Refusal, format string, args ...any) error {
+	return &refusal{cause, fmt.Sprintf(format, args...)}
 }
 
-// Clients of nwaku look for these words.
-var errUnknown = refuse(RefuseUnknown, "peer has no subscriptions")
+// Clients of nwaku look for this exact text.
+var errNoSubscriptions = refuse(RefuseUnknown, "peer has no subscriptions")
 
-// answer carries out a request and writes the answer. A malformed request is answered too. A
-// peer that subscribes for the first time gets a goroutine, whose context is pushing.
-func (s *Server) answer(pushing context.Context, in wire.Request, w io.Writer) error {
+// answer applies a request and writes the answer. A malformed request is answered too. A
+// peer that subscribes for the first time gets a pusher goroutine, whose context derives from pushCtx.
+func (s *Server) answer(pushCtx context.Context, in wire.Request, w io.Writer) error {
 	req, err := new(pb.FilterSubscribeRequest), in.Err
 	if err == nil {
 		err = unmarshal(in.Body, req)
 	}
 	id := wire.UnknownID
 	if err == nil {
-		id, err = req.GetRequestId(), s.carryOut(pushing, in.Conn.RemotePeer(), req, time.Now())
+		id, err = req.GetRequestId(), s.applyRequest(pushCtx, in.Conn.RemotePeer(), req, time.Now())
 	}
-	return wire.WriteFrame(w, s.response(id, err).Append(nil))
+	return wire.WriteFrame(w, s.countAndBuildStatus(id, err).Append(nil))
 }
 
-// response counts a request that was carried out, or refused with err, and returns the
-// answer to it.
-func (s *Server) response(id string, err error) wire.Status {
+// countAndBuildStatus counts the outcome of the request with this id, and returns the answer to send. err is nil if
+// the request succeeded.
+func (s *Server) countAndBuildStatus(id string, err error) wire.Status {
 	if errors.Is(err, wire.ErrMalformed) {
 		err = refuse(RefuseMalformed, "request: %v", err)
 	}
 	if refused, ok := errors.AsType[*refusal](err); ok {
-		s.tally.refused[refused.why].Add(1)
-		return wire.Status{RequestID: id, Code: refused.why.code(), Desc: refused.desc}
+		s.tally.refused[refused.cause].Add(1)
+		return wire.Status{RequestID: id, Code: refused.cause.statusCode(), Desc: refused.desc}
 	}
 	if errors.Is(err, wire.ErrRateLimited) {
 		s.tally.rateLimited.Add(1)
@@ -63,16 +63,18 @@ func (s *Server) response(id string, err error) wire.Status {
 	return wire.Status{RequestID: id, Code: StatusOK, Desc: "OK"}
 }
 
-// carryOut does what a peer asks for. Its error is a refusal, and then nothing has
-// changed.
-func (s *Server) carryOut(pushing context.Context, from peer.ID, req *pb.FilterSubscribeRequest, now time.Time) error {
+// applyRequest does what a peer asks for. An error is a *refusal, and means that no part of the request was applied.
+// A refused request may still have removed a peer whose subscriptions had expired.
+func (s *Server) applyRequest(
+	pushCtx context.Context, from peer.ID, req *pb.FilterSubscribeRequest, now time.Time,
+) error {
 	if req.GetRequestId() == "" {
 		return refuse(RefuseInvalid, "request id is empty")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sub := s.table.peers[from]
-	if sub != nil && s.expired(sub, now) {
+	if sub != nil && s.isExpired(sub, now) {
 		s.remove(sub, RemoveExpired)
 		sub = nil
 	}
@@ -80,13 +82,13 @@ func (s *Server) carryOut(pushing context.Context, from peer.ID, req *pb.FilterS
 	switch kind {
 	case pb.FilterSubscribeRequest_SUBSCRIBER_PING:
 		if sub == nil {
-			return errUnknown
+			return errNoSubscriptions
 		}
-		sub.refreshed = now
+		sub.refreshedAt = now
 		return nil
 	case pb.FilterSubscribeRequest_UNSUBSCRIBE_ALL:
 		if sub == nil {
-			return errUnknown
+			return errNoSubscriptions
 		}
 		s.remove(sub, RemoveUnsubscribed)
 		return nil
@@ -97,16 +99,18 @@ func (s *Server) carryOut(pushing context.Context, from peer.ID, req *pb.FilterS
 	if err := checkCriteria(req.GetPubsubTopic(), req.GetContentTopics()); err != nil {
 		return refuse(RefuseInvalid, "%v", err)
 	}
-	all := criteria(req.GetPubsubTopic(), req.GetContentTopics())
+	topics := criteria(req.GetPubsubTopic(), req.GetContentTopics())
 	if kind == pb.FilterSubscribeRequest_UNSUBSCRIBE {
-		return s.unsubscribe(sub, all)
+		return s.unsubscribe(sub, topics)
 	}
-	return s.subscribe(pushing, from, sub, all, now)
+	return s.subscribe(pushCtx, from, sub, topics, now)
 }
 
-// subscribe adds subscriptions to those of the peer from. Its subscriber sub is nil if
-// it has none. The caller holds s.mu.
-func (s *Server) subscribe(pushing context.Context, from peer.ID, sub *subscriber, to []criterion, now time.Time) error {
+// subscribe adds topics to the subscriptions of the peer from. sub is that peer's entry in the table, or nil if it
+// has none yet. The caller holds s.mu.
+func (s *Server) subscribe(
+	pushCtx context.Context, from peer.ID, sub *subscriber, topics []criterion, now time.Time,
+) error {
 	first := sub == nil
 	if first {
 		sub = &subscriber{
@@ -114,40 +118,40 @@ func (s *Server) subscribe(pushing context.Context, from peer.ID, sub *subscribe
 			live: s.live.newQueue(s.opts.Queue), missed: s.missed.newQueue(s.opts.Queue),
 		}
 	}
-	if first && len(s.table.peers) >= s.opts.MaxPeers && len(to) <= s.opts.MaxTopics {
+	if first && len(s.table.peers) >= s.opts.MaxPeers && len(topics) <= s.opts.MaxTopics {
 		s.makeRoom(from)
 	}
-	if err := s.table.checkRoom(sub, to); err != nil {
+	if err := s.table.checkRoom(sub, topics); err != nil {
 		return refuse(RefuseFull, "no room for the subscription: %v", err)
 	}
 	if first {
-		pushing, sub.end = context.WithCancel(pushing)
-		s.pushers.Go(func() { s.pushTo(pushing, sub) })
+		pushCtx, sub.stopPusher = context.WithCancel(pushCtx)
+		s.pushers.Go(func() { s.runPusher(pushCtx, sub) })
 	}
-	s.table.subscribe(sub, to)
-	sub.refreshed = now
+	s.table.subscribe(sub, topics)
+	sub.refreshedAt = now
 	return nil
 }
 
-// makeRoom removes one peer to make room for another: a disconnected peer, or one from the
-// address with the most places, if the newcomer's address has at least two places less. So
-// one address cannot take all places, however many identities it has. The caller holds s.mu.
+// makeRoom tries to remove one peer to make room for newcomer: a disconnected peer, or else one from the IP address
+// with the most subscribers, if that address has at least two more than the newcomer's. So one address cannot fill
+// the table and keep others out, however many peer IDs it has. The caller holds s.mu.
 func (s *Server) makeRoom(newcomer peer.ID) {
-	places, addresses := make(map[string]int), make(map[peer.ID]string)
+	peersPerAddress, addresses := make(map[string]int), make(map[peer.ID]string)
 	for p, sub := range s.table.peers {
-		from := addressOf(s.host, p)
-		if from == "" {
+		addr := addressOf(s.host, p)
+		if addr == "" {
 			s.remove(sub, RemoveReplaced)
 			return
 		}
-		places[from]++
-		addresses[p] = from
+		peersPerAddress[addr]++
+		addresses[p] = addr
 	}
 	var replaced *subscriber
-	most := places[addressOf(s.host, newcomer)] + 1
+	mostPeers := peersPerAddress[addressOf(s.host, newcomer)] + 1
 	for p, sub := range s.table.peers {
-		if n := places[addresses[p]]; n > most {
-			replaced, most = sub, n
+		if n := peersPerAddress[addresses[p]]; n > mostPeers {
+			replaced, mostPeers = sub, n
 		}
 	}
 	if replaced != nil {
@@ -155,7 +159,7 @@ func (s *Server) makeRoom(newcomer peer.ID) {
 	}
 }
 
-// addressOf returns the address of a connected peer, "" for another peer.
+// addressOf returns the IP address of p (see address.Of), or "" if p is not connected.
 func addressOf(h host.Host, p peer.ID) string {
 	if conns := h.Network().ConnsToPeer(p); len(conns) > 0 {
 		return address.Of(conns[0])
@@ -163,16 +167,16 @@ func addressOf(h host.Host, p peer.ID) string {
 	return ""
 }
 
-// unsubscribe ends subscriptions of a peer; sub is nil if it has none. The caller
+// unsubscribe ends a peer's subscriptions to topics. sub is nil if the peer has no subscriptions. The caller
 // holds s.mu.
-func (s *Server) unsubscribe(sub *subscriber, from []criterion) error {
+func (s *Server) unsubscribe(sub *subscriber, topics []criterion) error {
 	if sub == nil {
-		return errUnknown
+		return errNoSubscriptions
 	}
-	if !slices.ContainsFunc(from, func(c criterion) bool { return sub.criteria[c] }) {
+	if !slices.ContainsFunc(topics, func(c criterion) bool { return sub.criteria[c] }) {
 		return refuse(RefuseUnknown, "peer has no subscriptions that match: it is subscribed to none of these topics")
 	}
-	if s.table.unsubscribe(sub, from); len(sub.criteria) == 0 {
+	if s.table.unsubscribe(sub, topics); len(sub.criteria) == 0 {
 		s.remove(sub, RemoveUnsubscribed)
 	}
 	return nil

@@ -10,15 +10,15 @@ type Drop uint8
 
 const (
 	DropQueue   Drop = iota // the peer's queue was full
-	DropStream              // no stream could be opened to it
+	DropStream              // no stream could be opened to the peer
 	DropWrite               // the copy could not be written, or not in time
-	DropRemoved             // its subscription to it ended before the copy was written
-	drops
+	DropRemoved             // the peer's subscription ended before the copy was written
+	numDrops
 )
 
 // String returns the cause as a metric's label.
 func (d Drop) String() string {
-	return nameOf("Drop", []string{"queue", "stream", "write", "removed"}, uint8(d))
+	return enumName("Drop", []string{"queue", "stream", "write", "removed"}, uint8(d))
 }
 
 // Refusal is why a request was refused.
@@ -29,16 +29,16 @@ const (
 	RefuseInvalid                  // a field is missing or too large: 400
 	RefuseUnknown                  // the peer has no such subscription: 404
 	RefuseFull                     // the server has no room for more subscriptions: 503
-	refusals
+	numRefusals
 )
 
 // String returns the cause as a metric's label.
 func (r Refusal) String() string {
-	return nameOf("Refusal", []string{"malformed", "invalid", "unknown", "full"}, uint8(r))
+	return enumName("Refusal", []string{"malformed", "invalid", "unknown", "full"}, uint8(r))
 }
 
-// code returns the status of an answer.
-func (r Refusal) code() uint32 {
+// statusCode returns the status code with which a request is refused for r.
+func (r Refusal) statusCode() uint32 {
 	switch r {
 	case RefuseUnknown:
 		return StatusNotFound
@@ -52,24 +52,24 @@ func (r Refusal) code() uint32 {
 type Removal uint8
 
 const (
-	RemoveUnsubscribed Removal = iota // it unsubscribed from everything
-	RemoveExpired                     // it neither subscribed nor pinged in time
-	RemoveUnreachable                 // pushes to it failed for too long
+	RemoveUnsubscribed Removal = iota // the peer unsubscribed from everything
+	RemoveExpired                     // the peer neither subscribed nor pinged within Options.TTL
+	RemoveUnreachable                 // pushes to the peer failed for Options.Unreachable
 	RemoveStopped                     // the server stopped
-	RemoveReplaced                    // the table was full, and another peer got its place
-	removals
+	RemoveReplaced                    // the table was full, and a new peer replaced this one
+	numRemovals
 )
 
 // String returns the cause as a metric's label.
 func (r Removal) String() string {
-	return nameOf("Removal", []string{"unsubscribed", "expired", "unreachable", "stopped", "replaced"}, uint8(r))
+	return enumName("Removal", []string{"unsubscribed", "expired", "unreachable", "stopped", "replaced"}, uint8(r))
 }
 
-func nameOf(kind string, names []string, i uint8) string {
+func enumName(typeName string, names []string, i uint8) string {
 	if int(i) < len(names) {
 		return names[i]
 	}
-	return fmt.Sprintf("%s(%d)", kind, i)
+	return fmt.Sprintf("%s(%d)", typeName, i)
 }
 
 // Stats are the counts of a Server since it was made. Whenever no copy waits or is
@@ -82,16 +82,16 @@ type Stats struct {
 	Waiting     int // copies in the queues of these peers
 
 	Due       uint64 // messages with subscribers that became due to be pushed
-	Repeated  uint64 // messages with subscribers that were due before, within Options.Window
+	Repeated  uint64 // messages with subscribers that had already become due within Options.Window
 	Forgotten uint64 // messages forgotten early, because there were more than Options.WindowHashes
 
-	Copies  uint64        // copies of due messages, one for each subscriber
-	Pushed  uint64        // copies written to their peers' streams
-	Dropped [drops]uint64 // by Drop
+	Copies  uint64           // copies of due messages, one for each subscriber
+	Pushed  uint64           // copies written to their peers' streams
+	Dropped [numDrops]uint64 // copies dropped, indexed by Drop
 
-	Requests uint64           // requests answered with success
-	Refused  [refusals]uint64 // by Refusal
-	Removed  [removals]uint64 // peers, by Removal
+	Requests uint64              // requests answered with success
+	Refused  [numRefusals]uint64 // requests refused, indexed by Refusal
+	Removed  [numRemovals]uint64 // peers removed, indexed by Removal
 
 	RateLimited uint64 // requests refused unread, because of Options.RequestRate; not in Refused
 }
@@ -100,12 +100,12 @@ type Stats struct {
 type tallies struct {
 	due, repeated, copies, pushed, requests, rateLimited atomic.Uint64
 
-	dropped [drops]atomic.Uint64
-	refused [refusals]atomic.Uint64
-	removed [removals]atomic.Uint64
+	dropped [numDrops]atomic.Uint64
+	refused [numRefusals]atomic.Uint64
+	removed [numRemovals]atomic.Uint64
 }
 
-func load(to []uint64, from []atomic.Uint64) {
+func loadCounts(to []uint64, from []atomic.Uint64) {
 	for i := range from {
 		to[i] = from[i].Load()
 	}
@@ -118,9 +118,9 @@ func (s *Server) Stats() Stats {
 		Due: t.due.Load(), Repeated: t.repeated.Load(), Forgotten: s.window.forgottenEarly(),
 		Copies: t.copies.Load(), Pushed: t.pushed.Load(), Requests: t.requests.Load(), RateLimited: t.rateLimited.Load(),
 	}
-	load(stats.Dropped[:], t.dropped[:])
-	load(stats.Refused[:], t.refused[:])
-	load(stats.Removed[:], t.removed[:])
+	loadCounts(stats.Dropped[:], t.dropped[:])
+	loadCounts(stats.Refused[:], t.refused[:])
+	loadCounts(stats.Removed[:], t.removed[:])
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	stats.Subscribers = len(s.table.peers)

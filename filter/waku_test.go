@@ -187,7 +187,7 @@ func TestQueueBytes(t *testing.T) {
 	wiretest.Ask(t, f.host, s.host, SubscribeProtocol, wiretest.Fields{}.Text(1, "id").Varint(2, 3))
 	close(reads)
 	_ = s.Close() // waits until the queue is emptied
-	if left := s.live.total.Load(); left != 0 {
+	if left := s.live.totalBytes.Load(); left != 0 {
 		t.Errorf("%d bytes count as waiting for a peer that is gone", left)
 	}
 
@@ -228,7 +228,7 @@ func TestAnswersOnTheWire(t *testing.T) {
 	if got := s.Stats(); got.RateLimited != 1 || got.Requests != 1 || got.Subscribers != 1 {
 		t.Errorf("%+v", got)
 	}
-	if (Options{}).limiter() != nil || (Options{}).ForWaku().limiter() == nil {
+	if (Options{}).requestLimiter() != nil || (Options{}).ForWaku().requestLimiter() == nil {
 		t.Error("want a rate limit by default in a Waku network, and only there")
 	}
 }

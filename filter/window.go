@@ -7,25 +7,25 @@ import (
 	"github.com/msgpath/msgpath/internal/identity"
 )
 
-// window remembers which messages became due to be pushed within a time, so that no
-// message is pushed twice. It remembers a bounded number of them.
+// window remembers for ttl which messages became due to be pushed, so that no message is pushed twice in that time.
+// It remembers at most maxMessages of them.
 type window struct {
-	length time.Duration
-	most   int
+	ttl         time.Duration
+	maxMessages int
 
 	mu        sync.Mutex
-	due       map[identity.ID]bool // false once takeDue has returned the message
-	marked    []mark               // the messages of due, the oldest first
+	due       map[identity.ID]bool // false once takeDue has reported the message as due
+	marked    []dueMark            // the keys of due, oldest first
 	forgotten uint64               // messages forgotten early, because there were too many
 }
 
-type mark struct {
+type dueMark struct {
 	id identity.ID
 	at time.Time
 }
 
-func newWindow(length time.Duration, most int) *window {
-	return &window{length: length, most: most, due: make(map[identity.ID]bool)}
+func newWindow(ttl time.Duration, maxMessages int) *window {
+	return &window{ttl: ttl, maxMessages: maxMessages, due: make(map[identity.ID]bool)}
 }
 
 // markDue makes a message due. It returns false if the window remembers the message
@@ -33,18 +33,18 @@ func newWindow(length time.Duration, most int) *window {
 func (w *window) markDue(id identity.ID, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.marked) > 0 && now.Sub(w.marked[0].at) >= w.length {
+	for len(w.marked) > 0 && now.Sub(w.marked[0].at) >= w.ttl {
 		w.forgetOldest()
 	}
 	if _, known := w.due[id]; known {
 		return false
 	}
-	if len(w.marked) == w.most {
+	if len(w.marked) == w.maxMessages {
 		w.forgetOldest()
 		w.forgotten++
 	}
 	w.due[id] = true
-	w.marked = append(w.marked, mark{id, now})
+	w.marked = append(w.marked, dueMark{id, now})
 	return true
 }
 
@@ -53,7 +53,7 @@ func (w *window) forgetOldest() {
 	w.marked = w.marked[1:]
 }
 
-// takeDue reports whether a message is due. The message is not due afterwards.
+// takeDue reports whether a message is due, and clears that state, so that the message is pushed once.
 func (w *window) takeDue(id identity.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

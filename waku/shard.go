@@ -32,14 +32,14 @@ func (s Shard) Topic() string {
 }
 
 // ParseTopic returns the shard of a pubsub topic. It accepts only what [Shard.Topic] returns:
-// for gossipsub "/waku/2/rs/0/01" is another topic than "/waku/2/rs/0/1".
+// for gossipsub, "/waku/2/rs/0/01" and "/waku/2/rs/0/1" are different topics.
 func ParseTopic(topic string) (Shard, error) {
 	numbers, _ := strings.CutPrefix(topic, topicPrefix)
-	first, second, _ := strings.Cut(numbers, "/")
-	cluster, errCluster := strconv.ParseUint(first, 10, 16)
-	index, errIndex := strconv.ParseUint(second, 10, 16)
+	clusterText, indexText, _ := strings.Cut(numbers, "/")
+	cluster, clusterErr := strconv.ParseUint(clusterText, 10, 16)
+	index, indexErr := strconv.ParseUint(indexText, 10, 16)
 	s := Shard{Cluster: uint16(cluster), Index: uint16(index)}
-	if errCluster != nil || errIndex != nil || index >= MaxShards || s.Topic() != topic {
+	if clusterErr != nil || indexErr != nil || index >= MaxShards || s.Topic() != topic {
 		return Shard{}, fmt.Errorf("waku: parse pubsub topic %.64q: want %sCLUSTER/SHARD with a cluster from 0 to 65535 and a shard from 0 to %d",
 			topic, topicPrefix, MaxShards-1)
 	}
@@ -48,7 +48,7 @@ func ParseTopic(topic string) (Shard, error) {
 
 // Autoshard returns the shard that carries a content topic in a network with the given number of
 // shards. The content topic is "/application/version/name/encoding", optionally with "/0" in front.
-// Only application and version decide.
+// The shard depends only on its application and version.
 func Autoshard(contentTopic string, cluster uint16, shards int) (Shard, error) {
 	if shards < 1 || shards > MaxShards {
 		return Shard{}, fmt.Errorf("waku: autoshard: the network has %d shards: want 1 to %d", shards, MaxShards)
@@ -64,9 +64,9 @@ func Autoshard(contentTopic string, cluster uint16, shards int) (Shard, error) {
 var errContentTopic = errors.New("want /application/version/name/encoding")
 
 func parseContentTopic(topic string) (application, version string, err error) {
-	rest, rooted := strings.CutPrefix(topic, "/")
+	rest, hasLeadingSlash := strings.CutPrefix(topic, "/")
 	parts := strings.SplitN(rest, "/", 6)
-	if !rooted || len(parts) < 4 || len(parts) > 5 || slices.Contains(parts, "") {
+	if !hasLeadingSlash || len(parts) < 4 || len(parts) > 5 || slices.Contains(parts, "") {
 		return "", "", errContentTopic
 	}
 	if len(parts) == 4 {

@@ -3,14 +3,15 @@
 //
 // # What success means
 //
-// A Server answers 200 only if the message is queued for at least one relay peer, and says for how
-// many. That is no receipt from those peers. Without a peer it answers 505, so that the client can try
-// again; the node's own archive and subscribers get the message once. A message that the relay has sent or received within its SeenTTL is
-// not sent again, and is answered with 200: clients push one message through several servers.
+// A Server answers 200 only if the message is queued for at least one relay peer, and says for how many. That does
+// not mean that those peers have received it. Without a relay peer the Server answers 505, so that the client can try
+// again; the node's own archive and subscribers get the message only once. A message that the relay has sent or
+// received within its SeenTTL is not sent again, and is answered with 200, because clients push one message through
+// several servers.
 //
-// The message's bytes are relayed as they came. The node decodes and hashes them once, in the Envelope
+// The message's bytes are relayed as they were received. The node decodes and hashes them once, in the Envelope
 // that its archive and filter get too. Only a message without a timestamp is encoded again, with the
-// present time.
+// current time.
 //
 // # Limits
 //

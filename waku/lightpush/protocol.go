@@ -14,7 +14,7 @@ const (
 	LegacyProtocol protocol.ID = "/vac/waku/lightpush/2.0.0-beta1"
 )
 
-// The call sites to which this package charges its work on messages.
+// The call sites under which this package's work on messages is counted.
 var (
 	siteServer = counters.NewSite("lightpush.server")
 	siteClient = counters.NewSite("lightpush.client")
@@ -28,21 +28,21 @@ const (
 	StatusInvalidMessage  = 420 // also if no pubsub topic is given and none can be computed
 	StatusTopicNotServed  = 421
 	StatusTooManyRequests = 429
-	StatusInternal        = 500 // as in nwaku: a content topic of a generation above 0
+	StatusInternal        = 500 // as in nwaku, for autosharding a content topic of a generation above 0
 	StatusUnavailable     = 503
 	StatusNoPeers         = 505 // the message went to no relay peer
 )
 
-// What nwaku says, and clients of 2.0.0-beta1 look for in place of a status code.
+// nwaku's error texts. Clients of version 2.0.0-beta1 look for them in place of a status code.
 const (
 	descNoPeers     = "not_published_to_any_peer"
 	descRateLimited = "TOO_MANY_REQUESTS"
 )
 
-// A StatusError is a refusal of a message.
+// A StatusError is a server's answer to a request that it refused.
 type StatusError struct {
 	Code uint32
-	Desc string // in the server's words
+	Desc string // the description that the server sent
 }
 
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d: %q", e.Code, e.Desc) }

@@ -28,44 +28,45 @@ import (
 const Protocol protocol.ID = "/vac/waku/metadata/1.0.0"
 
 const (
-	timeout       = 10 * time.Second // of an exchange
-	lingerTime    = time.Second      // for a peer of another cluster to read the answer
-	watchEvery    = time.Second      // how often Options.Shards is compared with what peers were told
-	foreignLength = 1024             // peers of other clusters that are remembered
+	exchangeTimeout   = 10 * time.Second
+	lingerTimeout     = time.Second // how long a peer of another cluster gets to read the answer
+	shardPollInterval = time.Second // how often Options.Shards is compared with the shards last announced
+	maxForeignPeers   = 1024        // how many peers of other clusters are remembered
 )
 
 // Options say what a Service tells its peers. The zero value is a light client in cluster 0.
 type Options struct {
 	Cluster uint16
-	// Shards returns the shards that the node relays now, in ascending order. It must name a shard
-	// before the node subscribes to its topic: go-waku then asks again. Nil: none.
+	// Shards returns the shards that the node currently relays, in ascending order. It must include a shard before
+	// the node subscribes to the shard's topic, because the subscription makes go-waku request the metadata again.
+	// If Shards is nil, the node has no shards.
 	Shards func() []uint16
-	Logger *slog.Logger // nil: discarded
+	Logger *slog.Logger // nil discards the log
 }
 
 // Stats are the counts of a Service since it was made.
 type Stats struct {
 	Served      uint64 // requests of peers that were answered
 	Refused     uint64 // requests of peers that were malformed, too large or incomplete
-	Answered    uint64 // own requests that were answered
-	Unsupported uint64 // own requests to peers that do not speak the protocol
-	Failed      uint64 // other own requests
+	Answered    uint64 // this node's requests that were answered
+	Unsupported uint64 // this node's requests to peers that do not speak the protocol
+	Failed      uint64 // this node's requests that failed for another reason
 	Dropped     uint64 // connections closed because the peer is in another cluster
 }
 
 // A Service exchanges metadata with the peers of a host.
 type Service struct {
-	host    host.Host
-	opts    Options
-	life    *lifecycle.Life
-	foreign *lru.Cache[peer.ID, string] // the id of the connection that was closed last
-	warning lifecycle.Warning
-	tally   struct{ served, refused, answered, unsupported, failed, dropped atomic.Uint64 }
+	host         host.Host
+	opts         Options
+	life         *lifecycle.Life
+	foreignPeers *lru.Cache[peer.ID, string] // peers of other clusters, each with the ID of its last dropped connection
+	dropWarning  lifecycle.Warning           // rate-limits the warning about dropped peers
+	tally        struct{ served, refused, answered, unsupported, failed, dropped atomic.Uint64 }
 
-	mu        sync.Mutex
-	shards    map[peer.ID][]uint16 // of connected peers
-	ended     bool                 // no exchange begins any more
-	exchanges sync.WaitGroup
+	mu         sync.Mutex
+	peerShards map[peer.ID][]uint16 // the shards that each connected peer announced last
+	stopping   bool                 // set when Run is ending; no exchange starts afterwards
+	exchanges  sync.WaitGroup
 }
 
 // New returns a Service on a host, which it does not close. It starts nothing.
@@ -77,14 +78,16 @@ func New(h host.Host, o Options) (*Service, error) {
 		o.Shards = func() []uint16 { return nil }
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	foreign, err := lru.New[peer.ID, string](foreignLength)
+	foreign, err := lru.New[peer.ID, string](maxForeignPeers)
 	if err != nil {
 		return nil, fmt.Errorf("metadata: new: %w", err)
 	}
-	return &Service{host: h, opts: o, life: lifecycle.New(), foreign: foreign, shards: make(map[peer.ID][]uint16)}, nil
+	return &Service{
+		host: h, opts: o, life: lifecycle.New(), foreignPeers: foreign, peerShards: make(map[peer.ID][]uint16),
+	}, nil
 }
 
-// Ready returns a channel that is closed when Run answers requests.
+// Ready returns a channel that is closed once Run is ready to answer requests.
 func (s *Service) Ready() <-chan struct{} { return s.life.Ready() }
 
 // Run asks and answers peers until ctx ends or Close is called, and then returns nil. A Service runs once.
@@ -94,29 +97,31 @@ func (s *Service) Run(ctx context.Context) error {
 		return fmt.Errorf("metadata: run: %w", err)
 	}
 	defer end()
-	defer s.wait()
+	defer s.drainExchanges()
 	s.host.SetStreamHandler(Protocol, func(st network.Stream) {
-		if !s.begin(func() { s.answer(ctx, st) }) {
+		if !s.startExchange(func() { s.answer(ctx, st) }) {
 			_ = st.Reset()
 		}
 	})
 	defer s.host.RemoveStreamHandler(Protocol)
 	notifiee := &network.NotifyBundle{
-		ConnectedF:    func(_ network.Network, c network.Conn) { s.begin(func() { s.greet(ctx, c.RemotePeer()) }) },
-		DisconnectedF: func(_ network.Network, c network.Conn) { s.forget(c.RemotePeer()) },
+		ConnectedF: func(_ network.Network, c network.Conn) {
+			s.startExchange(func() { s.askNewPeer(ctx, c.RemotePeer()) })
+		},
+		DisconnectedF: func(_ network.Network, c network.Conn) { s.forgetIfDisconnected(c.RemotePeer()) },
 	}
 	s.host.Network().Notify(notifiee)
 	defer s.host.Network().StopNotify(notifiee)
 
-	told := s.tellAll(ctx)
+	announced := s.announceShards(ctx)
 	s.life.SetReady()
-	tick := time.NewTicker(watchEvery)
+	tick := time.NewTicker(shardPollInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			if !slices.Equal(told, s.opts.Shards()) {
-				told = s.tellAll(ctx)
+			if !slices.Equal(announced, s.opts.Shards()) {
+				announced = s.announceShards(ctx)
 			}
 		case <-ctx.Done():
 			return nil
@@ -124,24 +129,24 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// Close ends Run, waits for it and returns nil. Before Run it keeps Run from starting.
+// Close ends Run, waits for it and returns nil. If Run has not started, Close keeps it from starting.
 func (s *Service) Close() error {
 	s.life.Close()
 	return nil
 }
 
-// Shards returns the shards that a connected peer has named last, in ascending order, and whether it
-// has told its metadata at all.
+// Shards returns the shards that a connected peer announced last, in ascending order, and whether the peer
+// has sent its metadata at all.
 func (s *Service) Shards(p peer.ID) (shards []uint16, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	shards, known = s.shards[p]
+	shards, known = s.peerShards[p]
 	return slices.Clone(shards), known
 }
 
 // Foreign reports whether a peer named another cluster when it was last connected. The last 1,024 such
 // peers are remembered.
-func (s *Service) Foreign(p peer.ID) bool { return s.foreign.Contains(p) }
+func (s *Service) Foreign(p peer.ID) bool { return s.foreignPeers.Contains(p) }
 
 // Stats returns the counts so far.
 func (s *Service) Stats() Stats {
@@ -152,50 +157,54 @@ func (s *Service) Stats() Stats {
 	}
 }
 
-// begin runs an exchange in a goroutine that Run waits for, unless Run is ending.
-func (s *Service) begin(exchange func()) bool {
+// startExchange runs exchange in a goroutine that Run waits for. If Run is ending, it returns false instead.
+func (s *Service) startExchange(exchange func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ended {
+	if !s.stopping {
 		s.exchanges.Go(exchange)
 	}
-	return !s.ended
+	return !s.stopping
 }
 
-func (s *Service) wait() {
+func (s *Service) drainExchanges() {
 	s.mu.Lock()
-	s.ended = true
+	s.stopping = true
 	s.mu.Unlock()
 	s.exchanges.Wait()
 }
 
-// tellAll asks every peer, since a request is the only way to tell it the node's shards.
-func (s *Service) tellAll(ctx context.Context) (told []uint16) {
-	told = s.opts.Shards()
-	if _, named := (info{cluster: uint64(s.opts.Cluster), shards: told}).encode(); named < len(told) {
-		s.opts.Logger.Warn("metadata names only the lowest shards: nwaku reads no more", "shards", len(told), "named", named)
+// announceShards sends a request to every peer, since that is the only way to announce the node's shards unasked.
+// It returns the current shards.
+func (s *Service) announceShards(ctx context.Context) (announced []uint16) {
+	announced = s.opts.Shards()
+	if _, numShards := (info{cluster: uint64(s.opts.Cluster), shards: announced}).encode(); numShards < len(announced) {
+		s.opts.Logger.Warn("metadata names only the lowest shards: nwaku reads no more",
+			"shards", len(announced), "named", numShards)
 	}
 	for _, p := range s.host.Network().Peers() {
-		s.begin(func() { s.ask(ctx, p) })
+		s.startExchange(func() { s.ask(ctx, p) })
 	}
-	return told
+	return announced
 }
 
-// greet asks a peer that has just connected, and a light client twice. If js-waku asks at the same moment, it may use
-// the stream of this node's request for its own, read nothing, and note that the node has no shards.
-func (s *Service) greet(ctx context.Context, p peer.ID) {
+// askNewPeer sends a request to a peer that has just connected, and a second one if the peer has no shards, which
+// marks a light client. If js-waku sends its own request at the same moment, it may use the stream of this node's
+// request for that, read nothing, and conclude that the node has no shards.
+func (s *Service) askNewPeer(ctx context.Context, p peer.ID) {
 	s.ask(ctx, p)
 	if shards, known := s.Shards(p); known && len(shards) == 0 {
 		s.ask(ctx, p)
 	}
 }
 
+// ask exchanges metadata with p, counts the outcome, and disconnects p if it is in another cluster.
 func (s *Service) ask(ctx context.Context, p peer.ID) {
 	theirs, conn, err := s.request(ctx, p)
 	switch {
 	case err == nil:
 		s.tally.answered.Add(1)
-		if !s.learn(conn, theirs) {
+		if !s.recordPeer(conn, theirs) {
 			_ = s.host.Network().ClosePeer(p)
 		}
 	case errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}):
@@ -207,15 +216,15 @@ func (s *Service) ask(ctx context.Context, p peer.ID) {
 }
 
 func (s *Service) request(ctx context.Context, p peer.ID) (theirs info, conn network.Conn, err error) {
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "metadata is for connected peers"), timeout)
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "metadata is for connected peers"), exchangeTimeout)
 	defer cancel()
 	st, err := s.host.NewStream(ctx, p, Protocol)
 	if err != nil {
 		return info{}, nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	if err = s.write(st); err == nil {
-		theirs, err = read(st)
+	if err = s.writeOwnInfo(st); err == nil {
+		theirs, err = readInfo(st)
 	}
 	if err != nil {
 		_ = st.Reset()
@@ -226,70 +235,72 @@ func (s *Service) request(ctx context.Context, p peer.ID) (theirs info, conn net
 }
 
 func (s *Service) answer(ctx context.Context, st network.Stream) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	theirs, err := read(st)
+	theirs, err := readInfo(st)
 	if err != nil {
 		s.tally.refused.Add(1)
 		s.opts.Logger.Debug("metadata request refused", "peer", st.Conn().RemotePeer(), "error", err)
 		_ = st.Reset()
 		return
 	}
-	stays := s.learn(st.Conn(), theirs)
+	sameCluster := s.recordPeer(st.Conn(), theirs)
 	s.tally.served.Add(1)
-	if err := s.write(st); err != nil {
+	if err := s.writeOwnInfo(st); err != nil {
 		_ = st.Reset()
 	}
-	if !stays { // closing the connection at once could lose the answer, which tells the peer why
+	if !sameCluster { // closing the connection at once could lose the answer, which tells the peer why
 		_ = st.CloseWrite()
-		_ = st.SetReadDeadline(time.Now().Add(lingerTime))
+		_ = st.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = st.Read(make([]byte, 1))
 		_ = s.host.Network().ClosePeer(st.Conn().RemotePeer())
 	}
 	_ = st.Close()
 }
 
-// learn notes what a peer has told, and reports whether it may stay.
-func (s *Service) learn(conn network.Conn, theirs info) (stays bool) {
+// recordPeer records the metadata that a peer has sent, and reports whether the peer is in this node's cluster.
+// If it is not, the caller disconnects it.
+func (s *Service) recordPeer(conn network.Conn, theirs info) (sameCluster bool) {
 	p := conn.RemotePeer()
 	s.opts.Logger.Debug("peer has named its cluster", "peer", p, "cluster", theirs.cluster, "shards", theirs.shards)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if theirs.cluster == uint64(s.opts.Cluster) {
-		s.foreign.Remove(p)
-		if s.host.Network().Connectedness(p) == network.Connected { // else forget may have run already
-			s.shards[p] = theirs.shards
+		s.foreignPeers.Remove(p)
+		// If p has disconnected, forgetIfDisconnected may have run already, and nothing would delete the entry.
+		if s.host.Network().Connectedness(p) == network.Connected {
+			s.peerShards[p] = theirs.shards
 		}
 		return true
 	}
-	if last, _ := s.foreign.Peek(p); last == conn.ID() { // the exchange in the other direction was faster
-		return false
+	if lastConnID, _ := s.foreignPeers.Peek(p); lastConnID == conn.ID() {
+		return false // the exchange in the other direction has already counted this drop
 	}
-	s.foreign.Add(p, conn.ID())
+	s.foreignPeers.Add(p, conn.ID())
 	s.tally.dropped.Add(1)
-	if n := s.warning.Due(); n > 0 {
+	if n := s.dropWarning.Due(); n > 0 {
 		s.opts.Logger.Warn("peer of another cluster dropped", "peer", p, "address", conn.RemoteMultiaddr().String(),
 			"cluster", theirs.cluster, "own_cluster", s.opts.Cluster, "connections", n)
 	}
 	return false
 }
 
-func (s *Service) forget(p peer.ID) {
+func (s *Service) forgetIfDisconnected(p peer.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.host.Network().Connectedness(p) != network.Connected {
-		delete(s.shards, p)
+		delete(s.peerShards, p)
 	}
 }
 
-func (s *Service) write(w io.Writer) error {
+func (s *Service) writeOwnInfo(w io.Writer) error {
 	data, _ := info{cluster: uint64(s.opts.Cluster), shards: s.opts.Shards()}.encode()
 	return wire.WriteFrame(w, data)
 }
 
-func read(r io.Reader) (info, error) {
-	data, err := wire.ReadFrame(bufio.NewReader(r), maxRead)
+func readInfo(r io.Reader) (info, error) {
+	data, err := wire.ReadFrame(bufio.NewReader(r), maxReadBytes)
 	if err != nil {
 		return info{}, err
 	}

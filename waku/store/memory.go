@@ -8,74 +8,75 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// memory bounds the bytes of the pages that are being read or written. An eighth is for small pages,
+// memoryBudget bounds the bytes of the pages that are being read or written. An eighth is for small pages,
 // so that they do not queue behind large ones whose peers read slowly.
-type memory struct {
+type memoryBudget struct {
 	small, large *pool
-	scans        *pool // lends no bytes, only each peer's turn
+	searches     *pool // has no bytes; only limits each peer to one archive search at a time
 }
 
-// smallPages is how many of the largest small pages fit into their pool.
-const smallPages = 32
+// A page counts as small if at least minSmallPagesPerPool pages of its size fit into the small pool.
+const minSmallPagesPerPool = 32
 
-func newMemory(bytes int64) memory {
-	return memory{small: newPool(bytes / 8), large: newPool(bytes - bytes/8), scans: newPool(0)}
+func newMemory(bytes int64) memoryBudget {
+	return memoryBudget{small: newPool(bytes / 8), large: newPool(bytes - bytes/8), searches: newPool(0)}
 }
 
-// A reservation is the memory of one request.
+// A reservation is the part of the memoryBudget that one request holds.
 type reservation struct {
-	memory memory
-	peer   peer.ID
-	limit  int64  // bytes of a page that the peer reads
-	undo   func() // nil: nothing is held
+	memory       memoryBudget
+	peer         peer.ID
+	maxPageBytes int64  // most bytes of messages that the peer accepts in a page
+	releaseHeld  func() // nil if no memory is held
 }
 
-// scan waits until no other request of the peer searches the archive: a search for a rare topic can
-// take long. A nil reservation does not wait.
-func (r *reservation) scan(ctx context.Context) (end func(), err error) {
+// beginSearch waits until no other request of the peer is searching the archive, because a search for a rare topic can
+// take long. The caller calls end after its own search. A nil reservation does not wait.
+func (r *reservation) beginSearch(ctx context.Context) (end func(), err error) {
 	if r == nil {
 		return func() {}, nil
 	}
-	return r.memory.scans.take(ctx, r.peer, 0)
+	return r.memory.searches.acquire(ctx, r.peer, 0)
 }
 
-// resize releases what r holds and waits for bytes.
+// resize releases the memory that r holds, and waits until it can reserve the given number of bytes.
 func (r *reservation) resize(ctx context.Context, bytes int64) (err error) {
 	r.release()
 	switch small := r.memory.small; {
-	case bytes > small.size/smallPages:
-		r.undo, err = r.memory.large.take(ctx, r.peer, bytes)
+	case bytes > small.size/minSmallPagesPerPool:
+		r.releaseHeld, err = r.memory.large.acquire(ctx, r.peer, bytes)
 	case bytes > 0:
-		r.undo, err = small.take(ctx, r.peer, bytes)
+		r.releaseHeld, err = small.acquire(ctx, r.peer, bytes)
 	}
 	return err
 }
 
 func (r *reservation) release() {
-	if r.undo != nil {
-		r.undo()
-		r.undo = nil
+	if r.releaseHeld != nil {
+		r.releaseHeld()
+		r.releaseHeld = nil
 	}
 }
 
-// A pool lends memory to one page of each peer at a time, so that no peer can take all of it.
+// A pool lends memory to one page of each peer at a time, so that no peer can take all of it. A request has its
+// peer's turn while it holds or waits for the pool's bytes.
 type pool struct {
 	size  int64
 	bytes *semaphore.Weighted
 
 	mu    sync.Mutex
-	turns map[peer.ID]chan struct{} // of the peers that have or await memory; closed at the end of the turn
+	turns map[peer.ID]chan struct{} // the current turn of each peer; the channel is closed when the turn ends
 }
 
 func newPool(size int64) *pool {
 	return &pool{size: size, bytes: semaphore.NewWeighted(size), turns: make(map[peer.ID]chan struct{})}
 }
 
-// take waits for bytes, or for the whole pool if that is less.
-func (p *pool) take(ctx context.Context, id peer.ID, bytes int64) (release func(), err error) {
-	for other := p.beginTurn(id); other != nil; other = p.beginTurn(id) {
+// acquire waits for the peer's turn, and then reserves the given number of bytes, or the whole pool if that is less.
+func (p *pool) acquire(ctx context.Context, id peer.ID, bytes int64) (release func(), err error) {
+	for otherTurn := p.tryBeginTurn(id); otherTurn != nil; otherTurn = p.tryBeginTurn(id) {
 		select {
-		case <-other:
+		case <-otherTurn:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -91,15 +92,16 @@ func (p *pool) take(ctx context.Context, id peer.ID, bytes int64) (release func(
 	}, nil
 }
 
-// beginTurn returns nil if a turn of the peer has begun, or else the turn that is in its way.
-func (p *pool) beginTurn(id peer.ID) <-chan struct{} {
+// tryBeginTurn begins a turn for the peer and returns nil. If another request has the peer's turn, it instead returns
+// a channel that is closed when that turn ends.
+func (p *pool) tryBeginTurn(id peer.ID) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	other := p.turns[id]
-	if other == nil {
+	otherTurn := p.turns[id]
+	if otherTurn == nil {
 		p.turns[id] = make(chan struct{})
 	}
-	return other
+	return otherTurn
 }
 
 func (p *pool) endTurn(id peer.ID) {

@@ -92,7 +92,7 @@ func TestOneScanForEachPeer(t *testing.T) {
 		scan := func(p peer.ID) (func(), error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			return (&reservation{memory: m, peer: p}).scan(ctx)
+			return (&reservation{memory: m, peer: p}).beginSearch(ctx)
 		}
 		end, _ := scan("a")
 		if _, err := scan("a"); err == nil {

@@ -17,7 +17,7 @@ const (
 	fieldStart         = 12
 	fieldEnd           = 13
 	fieldHashes        = 20
-	fieldCursor        = 51 // of the response too
+	fieldCursor        = 51 // the response uses the same number
 	fieldForward       = 52
 	fieldLimit         = 53
 )
@@ -50,13 +50,13 @@ func encodeRequest(id string, r Request) []byte {
 	return b
 }
 
-// decodeRequest returns a request and its id. With an error, which wraps wire.ErrMalformed, the id
-// is wire.UnknownID unless it came before the fault.
+// decodeRequest returns a request and its id. An error wraps wire.ErrMalformed. The id is then
+// wire.UnknownID, unless it was decoded before the error.
 func decodeRequest(b []byte) (id string, r Request, err error) {
 	id, hasID := wire.UnknownID, false
 	err = wire.Scan(b, func(f wire.Field) error {
 		if !f.IsBytes(wire.FieldRequestID) {
-			return r.take(f)
+			return r.decodeField(f)
 		}
 		text, err := f.Text()
 		if err == nil {
@@ -70,8 +70,8 @@ func decodeRequest(b []byte) (id string, r Request, err error) {
 	return id, r, err
 }
 
-// take sets the member that f is the field of.
-func (r *Request) take(f wire.Field) (err error) {
+// decodeField stores the protobuf field f in the matching field of r, and ignores unknown fields.
+func (r *Request) decodeField(f wire.Field) (err error) {
 	switch {
 	case f.IsVarint(fieldIncludeData):
 		r.IncludeData = f.Varint != 0
@@ -87,11 +87,11 @@ func (r *Request) take(f wire.Field) (err error) {
 		r.End = new(protowire.DecodeZigZag(f.Varint))
 	case f.IsBytes(fieldHashes):
 		var hash message.Hash
-		hash, err = hashOf(f)
+		hash, err = decodeHash(f)
 		r.Hashes = append(r.Hashes, hash)
 	case f.IsBytes(fieldCursor):
 		r.Cursor = new(message.Hash)
-		*r.Cursor, err = hashOf(f)
+		*r.Cursor, err = decodeHash(f)
 	case f.IsVarint(fieldForward):
 		r.Forward = f.Varint != 0
 	case f.IsVarint(fieldLimit):
@@ -100,7 +100,7 @@ func (r *Request) take(f wire.Field) (err error) {
 	return err
 }
 
-func hashOf(f wire.Field) (h message.Hash, err error) {
+func decodeHash(f wire.Field) (h message.Hash, err error) {
 	if len(f.Bytes) != len(h) {
 		return h, fmt.Errorf("%w: invalid hash length: field %d has %d bytes, want %d", wire.ErrMalformed, f.Number, len(f.Bytes), len(h))
 	}
