@@ -36,7 +36,8 @@ func (b *backlog) newQueue(capacity int) *queue {
 // push appends f to q if there is room, and reports whether it did. An empty queue accepts a message of any size.
 func (q *queue) push(f *frame) bool {
 	b := q.backlog
-	size, maxBytes := int64(len(f.data)), b.maxBytesPerPeer
+	size := int64(len(f.data))
+	maxBytes := b.maxBytesPerPeer
 	if b.totalBytes.Load() >= crowdedFullQueues*maxBytes {
 		maxBytes /= crowdedLimitDivisor
 	}

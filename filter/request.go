@@ -34,13 +34,15 @@ var errNoSubscriptions = refuse(RefuseUnknown, "peer has no subscriptions")
 // answer applies a request and writes the answer. A malformed request is answered too. A
 // peer that subscribes for the first time gets a pusher goroutine, whose context derives from pushCtx.
 func (s *Server) answer(pushCtx context.Context, in wire.Request, w io.Writer) error {
-	req, err := new(pb.FilterSubscribeRequest), in.Err
+	req := new(pb.FilterSubscribeRequest)
+	err := in.Err
 	if err == nil {
 		err = unmarshal(in.Body, req)
 	}
 	id := wire.UnknownID
 	if err == nil {
-		id, err = req.GetRequestId(), s.applyRequest(pushCtx, in.Conn.RemotePeer(), req, time.Now())
+		id = req.GetRequestId()
+		err = s.applyRequest(pushCtx, in.Conn.RemotePeer(), req, time.Now())
 	}
 	return wire.WriteFrame(w, s.countAndBuildStatus(id, err).Append(nil))
 }
@@ -137,7 +139,8 @@ func (s *Server) subscribe(
 // with the most subscribers, if that address has at least two more than the newcomer's. So one address cannot fill
 // the table and keep others out, however many peer IDs it has. The caller holds s.mu.
 func (s *Server) makeRoom(newcomer peer.ID) {
-	peersPerAddress, addresses := make(map[string]int), make(map[peer.ID]string)
+	peersPerAddress := make(map[string]int)
+	addresses := make(map[peer.ID]string)
 	for p, sub := range s.table.peers {
 		addr := addressOf(s.host, p)
 		if addr == "" {
@@ -176,7 +179,8 @@ func (s *Server) unsubscribe(sub *subscriber, topics []criterion) error {
 	if !slices.ContainsFunc(topics, func(c criterion) bool { return sub.criteria[c] }) {
 		return refuse(RefuseUnknown, "peer has no subscriptions that match: it is subscribed to none of these topics")
 	}
-	if s.table.unsubscribe(sub, topics); len(sub.criteria) == 0 {
+	s.table.unsubscribe(sub, topics)
+	if len(sub.criteria) == 0 {
 		s.remove(sub, RemoveUnsubscribed)
 	}
 	return nil

@@ -53,7 +53,8 @@ func encodeRequest(id string, r Request) []byte {
 // decodeRequest returns a request and its id. An error wraps wire.ErrMalformed. The id is then
 // wire.UnknownID, unless it was decoded before the error.
 func decodeRequest(b []byte) (id string, r Request, err error) {
-	id, hasID := wire.UnknownID, false
+	id = wire.UnknownID
+	hasID := false
 	err = wire.Scan(b, func(f wire.Field) error {
 		if !f.IsBytes(wire.FieldRequestID) {
 			return r.decodeField(f)

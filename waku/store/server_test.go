@@ -141,7 +141,8 @@ func TestInvalidMessagesSpoilNoPage(t *testing.T) {
 			// As js-waku pages: from the edge of each page until one is empty.
 			first := backward.Varint(2, 1).Varint(52, direction).Varint(53, limit)
 			var all []int
-			for got, _ := f.page(t, first); len(got) > 0; got, _ = f.page(t, first.Bytes(51, hash(lastInDirection(got, direction == 1)))) {
+			for got, _ := f.page(t, first); len(got) > 0; got, _ = f.page(t,
+				first.Bytes(51, hash(lastInDirection(got, direction == 1)))) {
 				all = append(all, got...)
 			}
 			if slices.Sort(all); !slices.Equal(all, []int{3, 4, 9, 10}) {
