@@ -15,18 +15,18 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
-// Code is some Go files of one side of a package.
+// Code holds Go files of a package, either its source files or its tests, as the base or the working tree has them.
 type Code struct {
-	Package   *gotree.Package // nil if this side lacks it
-	Files     []*edit.File    // named by their absolute names; they are shared, so parse a file again to edit it
+	Package   *gotree.Package // nil if the tree lacks the package
+	Files     []*edit.File    // have absolute names; they are shared, so parse a file again to edit it
 	Functions []*Function
 
 	// Unparsed has the errors of the files that are missing from Files. Either the package does not compile,
 	// or it has syntax that is newer than this program.
 	Unparsed error
 
-	lines  map[string]bool   // see squeezed
-	tokens map[string]string // by file
+	lineSet      map[string]bool   // the lines of all files, each passed through withoutSpaces
+	tokensByFile map[string]string // the result of tokensOf, or the whole text of a cgo file
 }
 
 // A Function is the declaration of a function, a method, or a variable that holds a function literal.
@@ -39,7 +39,7 @@ type Function struct {
 }
 
 func readCode(t *gotree.Tree, p *gotree.Package, names []string) *Code {
-	c := &Code{Package: p, lines: make(map[string]bool), tokens: make(map[string]string)}
+	c := &Code{Package: p, lineSet: make(map[string]bool), tokensByFile: make(map[string]string)}
 	for _, name := range names {
 		text, err := t.ReadFile(name)
 		if err != nil {
@@ -47,11 +47,11 @@ func readCode(t *gotree.Tree, p *gotree.Package, names []string) *Code {
 			continue
 		}
 		for line := range strings.Lines(string(text)) {
-			c.lines[squeezed(line)] = true
+			c.lineSet[withoutSpaces(line)] = true
 		}
-		c.tokens[name] = tokensOf(text)
-		if slices.Contains(p.CgoFiles, filepath.Base(name)) { // its comments are C
-			c.tokens[name] = string(text)
+		c.tokensByFile[name] = tokensOf(text)
+		if slices.Contains(p.CgoFiles, filepath.Base(name)) { // the comments of a cgo file contain C code
+			c.tokensByFile[name] = string(text)
 		}
 		file, err := edit.Parse(name, text)
 		if err != nil {
@@ -94,10 +94,10 @@ func hasFunctionLiteral(spec *ast.ValueSpec) bool {
 	return false
 }
 
-func (c *Code) isSameAs(other *Code) bool { return maps.Equal(c.tokens, other.tokens) }
+func (c *Code) hasSameTokens(other *Code) bool { return maps.Equal(c.tokensByFile, other.tokensByFile) }
 
-// without returns the functions whose code the other side lacks.
-func (c *Code) without(other *Code) []*Function {
+// functionsNotIn returns the functions of c for which other has no function with the same tokens.
+func (c *Code) functionsNotIn(other *Code) []*Function {
 	known := make(map[string]bool)
 	for _, f := range other.Functions {
 		known[f.Tokens] = true
@@ -105,15 +105,15 @@ func (c *Code) without(other *Code) []*Function {
 	return slices.DeleteFunc(slices.Clone(c.Functions), func(f *Function) bool { return known[f.Tokens] })
 }
 
-// squeezed drops the spaces of a line, which gofmt changes when the lines around it are edited.
-func squeezed(line string) string { return strings.Join(strings.Fields(line), "") }
+// withoutSpaces removes all white space from a line, because gofmt realigns a line when its neighbours are edited.
+func withoutSpaces(line string) string { return strings.Join(strings.Fields(line), "") }
 
 func tokensAt(file *edit.File, node ast.Node) string {
 	return tokensOf(file.Text[file.Offset(node.Pos()):file.Offset(node.End())])
 }
 
-// tokensOf returns code in a form that comments and line breaks do not change. Directives such as
-// //go:linkname stay.
+// tokensOf returns the tokens of code as one string, which comments and line breaks do not affect. Directives such
+// as //go:linkname are kept.
 func tokensOf(code []byte) string {
 	var tokens scanner.Scanner
 	tokens.Init(token.NewFileSet().AddFile("", -1, len(code)), code, nil, scanner.ScanComments)
@@ -123,7 +123,7 @@ func tokensOf(code []byte) string {
 		switch {
 		case kind == token.EOF:
 			return text.String()
-		case kind == token.SEMICOLON || kind == token.COMMA: // a line break adds these
+		case kind == token.SEMICOLON || kind == token.COMMA: // a line break can add either token
 		case kind == token.COMMENT && !strings.HasPrefix(literal, "//go:"):
 		default:
 			text.WriteString(cmp.Or(literal, kind.String()) + " ")

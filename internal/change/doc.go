@@ -1,6 +1,7 @@
-// Package change is the one model of what differs between a working tree and its base: the files, the
-// test binaries, the packages, their functions and lines, and the versions of modules.
+// Package change describes what differs between a working tree and its base, which are the two "sides": the files,
+// the test binaries, the packages, their functions and lines, and the versions of modules. The "checked" packages of
+// a side are those that its package patterns name ([gotree.Tree.Checked]).
 //
-// It sees only what the go command builds on this platform, so a file that a build constraint leaves out is
-// in no package. It reads files, and runs no program.
+// The package sees only what the go command builds on this platform, so a file that a build constraint leaves out
+// belongs to no package. It reads files, and runs no program.
 package change

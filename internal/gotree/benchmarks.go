@@ -35,8 +35,8 @@ func (t *Tree) Benchmarks() (all []Benchmark, err error) {
 	return all, nil
 }
 
-// BenchmarksIn returns the benchmark functions of a test file. It only splits the file into tokens,
-// so that syntax of a later Go hides no benchmark.
+// BenchmarksIn returns the names of the benchmark functions in a test file. It scans the file without parsing it,
+// so that syntax of a later Go release cannot hide a benchmark.
 func BenchmarksIn(source []byte) (functions []string) {
 	var tokens scanner.Scanner
 	tokens.Init(token.NewFileSet().AddFile("", -1, len(source)), source, nil, 0)
@@ -50,7 +50,8 @@ func BenchmarksIn(source []byte) (functions []string) {
 	return functions
 }
 
-// HasTestPrefix reports whether go test takes a function for a Test, a Benchmark and so on by its name.
+// HasTestPrefix reports whether name begins with prefix, such as "Test" or "Benchmark", by the rule of go test: no
+// lower-case letter may follow the prefix.
 func HasTestPrefix(name, prefix string) bool {
 	rest, found := strings.CutPrefix(name, prefix)
 	next, _ := utf8.DecodeRuneInString(rest)

@@ -10,7 +10,7 @@ import (
 // CompiledFiles returns the absolute names of the Go files that the compiler gets for a package. It runs cgo,
 // whose output is in the build cache.
 func (t *Tree) CompiledFiles(ctx context.Context, pkg string) ([]string, error) {
-	out, err := t.output(ctx, []string{"list"}, "-compiled", "-buildvcs=false", "-json=Dir,CompiledGoFiles", "--", pkg)
+	out, err := t.goOutput(ctx, []string{"list"}, "-compiled", "-buildvcs=false", "-json=Dir,CompiledGoFiles", "--", pkg)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ var (
 	modFlag = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
 
 	// droppedFlag matches the words of GOFLAGS that are meant for the user's own go test. -json changes what
-	// go list prints, and a build with coverage reads its files past the overlay.
+	// go list prints, and a build with coverage ignores the overlay when it reads its files.
 	droppedFlag = regexp.MustCompile(`^["']?--?(json|cover|covermode|coverpkg|coverprofile)(=|["']?$)`)
 )
 
@@ -41,7 +41,7 @@ func readEnv(ctx context.Context, dir string) (env Env, err error) {
 	if env["GOWORK"] == "off" {
 		env["GOWORK"] = ""
 	}
-	env["GOWORK"] = inRealDir(env["GOWORK"]) // with a link in GOWORK=$PWD/go.work, no module would contain dir
+	env["GOWORK"] = inRealDir(env["GOWORK"]) // if GOWORK=$PWD/go.work had a symlink, no module would contain dir
 	if env["GOMOD"] == os.DevNull {
 		env["GOMOD"] = ""
 	}
@@ -59,7 +59,7 @@ func (env Env) Root() string {
 	return filepath.Dir(env["GOMOD"])
 }
 
-// Flag returns the value of a flag in GOFLAGS, which is "" for one without a value, and whether it is there.
+// Flag returns the value of a flag in GOFLAGS, and whether GOFLAGS has the flag. A flag without a value yields "".
 func (env Env) Flag(name string) (value string, found bool) {
 	for _, word := range flagWord.FindAllString(env["GOFLAGS"], -1) {
 		flag := strings.TrimPrefix(strings.TrimLeft(strings.Trim(word, `"'`), "-"), "test.")
@@ -73,10 +73,10 @@ func (env Env) Flag(name string) (value string, found bool) {
 // flagWord matches a word of GOFLAGS, where quotes can stand only around a whole word.
 var flagWord = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
 
-// DefaultLimit is the time that one process of a test binary gets, unless GOFLAGS has a -timeout.
+// DefaultLimit is the timeout for one process of a test binary, unless GOFLAGS has a -timeout.
 const DefaultLimit = 2 * time.Minute
 
-// SuiteLimit returns the time that go test gives to all tests of a package.
+// SuiteLimit returns the timeout that go test applies to all tests of a package together.
 func (t *Tree) SuiteLimit() time.Duration {
 	if _, isSet := t.Go.Flag("timeout"); isSet {
 		return t.Limit
@@ -84,10 +84,10 @@ func (t *Tree) SuiteLimit() time.Duration {
 	return 10 * time.Minute
 }
 
-// noLimit stands for -timeout=0. It leaves room to add to it.
-const noLimit = time.Duration(math.MaxInt64 / 2)
+// noTimeout stands for -timeout=0. It is half the largest Duration, so that adding to it does not overflow.
+const noTimeout = time.Duration(math.MaxInt64 / 2)
 
-func (env Env) limit() (time.Duration, error) {
+func (env Env) timeout() (time.Duration, error) {
 	value, found := env.Flag("timeout")
 	if !found {
 		return DefaultLimit, nil
@@ -97,16 +97,17 @@ func (env Env) limit() (time.Duration, error) {
 		return 0, fmt.Errorf("GOFLAGS: -timeout=%s: want a duration, such as -timeout=20m", value)
 	}
 	if limit <= 0 {
-		return noLimit, nil
+		return noTimeout, nil
 	}
 	return limit, nil
 }
 
-// passedOn are the test flags of GOFLAGS that neither select nor repeat what runs, nor write files.
-var passedOn = []string{"benchmem", "failfast", "fullpath", "parallel", "short", "shuffle", "skip"}
+// forwardedTestFlags are the test flags that are passed from GOFLAGS to a test binary. Flags that choose what to run,
+// repeat it or write files are not among them.
+var forwardedTestFlags = []string{"benchmem", "failfast", "fullpath", "parallel", "short", "shuffle", "skip"}
 
 func (env Env) testFlags() (flags []string) {
-	for _, name := range passedOn {
+	for _, name := range forwardedTestFlags {
 		if value, found := env.Flag(name); found {
 			flags = append(flags, strings.TrimSuffix("-test."+name+"="+value, "="))
 		}

@@ -18,7 +18,7 @@ own output>--- PASS: TestParallel/c (1.00s)
 >--- PASS: TestFails/a (0.00s)
 >--- FAIL: TestFails (0.00s)
 --- PASS: TestOfHelper (0.00s)
-`, ">", mark))}
+`, ">", frameMark))}
 	r.readFrames()
 	want := map[string]Pass{"TestPlain": {1, 1500 * time.Millisecond}, "TestParallel": {4, 3 * time.Second}}
 	if got := r.Passes(); !maps.Equal(got, want) {

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// A listed is one entry of go list -test -deps: a package, its variant for a test, or a test's main package.
-type listed struct {
+// A listEntry is one entry of go list -test -deps: a package, its variant for a test, or a test's main package.
+type listEntry struct {
 	Package
 	ForTest        string
 	DepOnly        bool
@@ -25,22 +25,22 @@ const listedFields = "ImportPath,Name,Dir,Standard,Module,Error,Imports,ForTest,
 	"GoFiles,CgoFiles,CFiles,CXXFiles,MFiles,HFiles,FFiles,SFiles,SwigFiles,SwigCXXFiles,SysoFiles,EmbedFiles," +
 	"TestGoFiles,XTestGoFiles,TestEmbedFiles,XTestEmbedFiles,TestImports,XTestImports"
 
-// list reads the graph of packages.
-func (t *Tree) list(ctx context.Context) error {
-	modules, err := t.output(ctx, []string{"list"}, "-m", "-f={{.Dir}}")
+// listPackages runs go list and fills t.Modules, t.Packages and t.Checked.
+func (t *Tree) listPackages(ctx context.Context) error {
+	modules, err := t.goOutput(ctx, []string{"list"}, "-m", "-f={{.Dir}}")
 	if err != nil {
 		return err
 	}
 	t.Modules = strings.Split(strings.TrimSpace(string(modules)), "\n")
 	// With -buildvcs, the go command runs git status, which rewrites the user's index.
 	flags := []string{"-e", "-test", "-deps", "-buildvcs=false", "-json=" + listedFields, "--"}
-	out, err := t.output(ctx, []string{"list"}, append(flags, t.expandedPatterns()...)...)
+	out, err := t.goOutput(ctx, []string{"list"}, append(flags, t.expandedPatterns()...)...)
 	if err != nil {
 		return err
 	}
-	var entries []*listed
+	var entries []*listEntry
 	for listing := json.NewDecoder(bytes.NewReader(out)); listing.More(); {
-		entry := new(listed)
+		entry := new(listEntry)
 		if err := listing.Decode(entry); err != nil {
 			return fmt.Errorf("read the output of go list: %w", err)
 		}
@@ -50,10 +50,10 @@ func (t *Tree) list(ctx context.Context) error {
 	return nil
 }
 
-// addPackages keeps one package for each import path.
-func (t *Tree) addPackages(entries []*listed) {
+// addPackages fills t.Packages and t.Checked from entries, keeping one package for each import path.
+func (t *Tree) addPackages(entries []*listEntry) {
 	t.Packages, t.Checked = make(map[string]*Package), nil
-	var variants, mains []*listed
+	var variants, mains []*listEntry
 	for _, entry := range entries {
 		entry.ImportPath = withoutVariant(entry.ImportPath)
 		for _, imports := range [][]string{entry.Imports, entry.TestImports, entry.XTestImports} {
@@ -91,8 +91,8 @@ func withoutVariant(path string) string {
 	return path
 }
 
-// unmatchedPatterns returns the errors of the patterns that name no package.
-func (t *Tree) unmatchedPatterns() (err error) {
+// checkPatternsMatch returns the errors of the patterns that name no package.
+func (t *Tree) checkPatternsMatch() (err error) {
 	for _, p := range t.Checked {
 		if p.Error != nil && len(p.SourceFiles())+len(p.TestFiles()) == 0 {
 			err = errors.Join(err, errors.New(p.Error.Err))
@@ -101,7 +101,8 @@ func (t *Tree) unmatchedPatterns() (err error) {
 	return err
 }
 
-// localPath returns the absolute form of a pattern that names directories, without symbolic links.
+// localPath returns pattern as an absolute path without symbolic links, and whether pattern names directories
+// rather than import paths.
 func (t *Tree) localPath(pattern string) (path string, isLocal bool) {
 	if !filepath.IsAbs(pattern) {
 		return filepath.Join(t.Dir, pattern), build.IsLocalImport(filepath.ToSlash(pattern))
@@ -112,7 +113,7 @@ func (t *Tree) localPath(pattern string) (path string, isLocal bool) {
 	return pattern, true
 }
 
-// wildcardRoot returns the directory of a pattern that names all packages below it, or "".
+// wildcardRoot returns the absolute directory for a pattern such as ./dir/..., and "" for any other pattern.
 func (t *Tree) wildcardRoot(pattern string) string {
 	dir, isWildcard := strings.CutSuffix(filepath.ToSlash(pattern), "/...")
 	if root, isLocal := t.localPath(dir); isWildcard && isLocal && !strings.Contains(dir, "...") {

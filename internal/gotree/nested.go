@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// NestedModules returns the directories of the modules that a wildcard would reach if they were in the
-// workspace. The go command leaves them out without a word.
+// NestedModules returns the directories of the modules that a wildcard pattern would match if they were in the
+// workspace. The go command silently leaves them out.
 func (t *Tree) NestedModules() (dirs []string) {
 	for _, pattern := range t.Patterns {
 		root := t.wildcardRoot(pattern)
@@ -17,7 +17,7 @@ func (t *Tree) NestedModules() (dirs []string) {
 		}
 		_ = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 			switch {
-			case err != nil: // the go command cannot read it either
+			case err != nil: // the go command cannot read this entry either
 			case entry.IsDir() && name != root && IsHidden(entry.Name()):
 				return filepath.SkipDir
 			case entry.Name() == "go.mod" && !slices.Contains(t.Modules, filepath.Dir(name)):

@@ -40,7 +40,7 @@ func TestUserOverlayThroughALink(t *testing.T) {
 	if err := os.Symlink(dir, link); err != nil {
 		t.Fatal(err)
 	}
-	flag, err := Overlay{link + "/added/a.go": link + "/a.txt", link + "/removed.go": ""}.flag(dir)
+	flag, err := Overlay{link + "/added/a.go": link + "/a.txt", link + "/removed.go": ""}.saveAsFlag(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

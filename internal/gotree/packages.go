@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A Package is what go list says of a package. Its lists of files are relative to Dir, and those that
-// its methods return are absolute.
+// A Package is what go list reports about a package. The file names in its fields are relative to Dir, and those
+// that its methods return are absolute.
 type Package struct {
 	ImportPath, Name, Dir string
 	Standard              bool
@@ -20,19 +20,19 @@ type Package struct {
 	CFiles, CXXFiles, MFiles, HFiles, FFiles, SFiles []string
 	SwigFiles, SwigCXXFiles, SysoFiles, EmbedFiles   []string
 
-	tests
+	testFields
 }
 
-// tests is the part of a [Package] that only its own test binary has.
-type tests struct {
+// testFields is the part of a [Package] that only its own test binary has.
+type testFields struct {
 	TestGoFiles, XTestGoFiles       []string
 	TestEmbedFiles, XTestEmbedFiles []string
 	TestImports, XTestImports       []string
 
-	TestGODEBUG string // the default settings of the test binary
+	TestGODEBUG string // the default GODEBUG settings of the test binary
 }
 
-// A Module is what go list says of the module of a package.
+// A Module is what go list reports about the module of a package.
 type Module struct {
 	Path, Version, Dir, GoMod, GoVersion string
 	Main                                 bool // it is the main module, or in the workspace
@@ -50,7 +50,7 @@ func (m *Module) Source() string {
 	return strings.TrimSpace(m.Replace.Path + " " + m.Replace.Version)
 }
 
-// IsLocal reports whether the files of a module are in a directory of the user's, and in no release.
+// IsLocal reports whether the files of a module come from a directory of the user's rather than from a release.
 func (m *Module) IsLocal() bool {
 	return m != nil && (m.Main || m.Replace != nil && m.Replace.Version == "")
 }

@@ -21,7 +21,7 @@ func TestPattern(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if within, selects := p.flag([]string{"BenchmarkDecode"}), p.Selects("BenchmarkDecode/big_one"); within != tt.within || selects != tt.selects {
+		if within, selects := p.benchFlag([]string{"BenchmarkDecode"}), p.Selects("BenchmarkDecode/big_one"); within != tt.within || selects != tt.selects {
 			t.Errorf("%q: got %q and %v, want %q and %v", tt.text, within, selects, tt.within, tt.selects)
 		}
 	}
@@ -33,7 +33,7 @@ func TestPattern(t *testing.T) {
 func TestPatternOfAllBenchmarks(t *testing.T) {
 	for text, want := range map[string]string{"": ".", "Encode/big|Decode": "Encode/big|Decode", "/a b": "/a_b"} {
 		p, err := ParsePattern(text)
-		if got := p.flag(nil); err != nil || got != want {
+		if got := p.benchFlag(nil); err != nil || got != want {
 			t.Errorf("%q: got %q and %v, want %q", text, got, err, want)
 		}
 	}

@@ -110,10 +110,10 @@ func TestRun(t *testing.T) {
 }
 
 func TestSuiteLimit(t *testing.T) {
-	for flags, want := range map[string]time.Duration{"": 10 * time.Minute, "-timeout=2m": 2 * time.Minute, "-timeout=0": noLimit} {
+	for flags, want := range map[string]time.Duration{"": 10 * time.Minute, "-timeout=2m": 2 * time.Minute, "-timeout=0": noTimeout} {
 		tree := Tree{Go: Env{"GOFLAGS": flags}}
 		var err error
-		if tree.Limit, err = tree.Go.limit(); err != nil || tree.SuiteLimit() != want {
+		if tree.Limit, err = tree.Go.timeout(); err != nil || tree.SuiteLimit() != want {
 			t.Errorf("GOFLAGS=%s: got %v and %v, want %v", flags, tree.SuiteLimit(), err, want)
 		}
 	}

@@ -16,37 +16,37 @@ import (
 // Options say which working tree to open.
 type Options struct {
 	Dir      string   // where the go command runs
-	Patterns []string // of packages, as the go command takes them; nil: [Everything]
+	Patterns []string // package patterns, as the go command takes them; nil means [Everything]
 	Bench    Pattern  // the zero value selects all benchmarks
 }
 
-// Everything is the default pattern of packages.
+// Everything is the default package pattern.
 const Everything = "./..."
 
-// A Tree is one side of a comparison. It does not change once it is returned.
+// A Tree is one side of a comparison, such as the working tree or its base. It does not change once it is returned.
 type Tree struct {
 	Options
 	Overlay // what differs from the files on disk
 
 	Name    string        // for messages, such as "the base"
-	Go      Env           // of the working tree
-	Limit   time.Duration // of one process of a test binary
+	Go      Env           // the working tree's go env
+	Limit   time.Duration // the timeout for one process of a test binary
 	Scratch string        // a temporary directory that all sides share
 
 	Modules  []string            // directories of the main module, or of all in the workspace
-	Packages map[string]*Package // by import path: the checked ones, and all that they or their tests import
-	Checked  []*Package          // those that Patterns name, ordered by import path
-	Broken   error               // why the go command cannot list a base's packages; it then has none
+	Packages map[string]*Package // by import path: those in Checked, and all that they or their tests import
+	Checked  []*Package          // the packages that Patterns name, ordered by import path
+	Broken   error               // why the go command cannot list a base's packages; Packages is then empty
 
-	env  []string // added for the go command
-	work string   // the go.work of this side, or ""
+	env      []string // added to the environment of the go command
+	workFile string   // the go.work of this side, or ""
 
-	// moduleFiles make the go command use a vendor directory that it would refuse. They are no part of the
-	// change, so only the go command sees them.
-	moduleFiles Overlay
+	// vendorOverlay holds generated go.mod and go.work files that make the go command use a vendor directory that it
+	// would otherwise refuse. They are not part of the change, so only the go command sees them.
+	vendorOverlay Overlay
 }
 
-// Open lists the packages of a working tree. The caller must close it.
+// Open lists the packages of a working tree. The caller must close the tree.
 func Open(ctx context.Context, o Options) (t *Tree, err error) {
 	t = &Tree{Options: o, Name: "the working tree"}
 	if t.Dir, err = RealPath(o.Dir); err != nil {
@@ -58,17 +58,17 @@ func Open(ctx context.Context, o Options) (t *Tree, err error) {
 	if t.Go, err = readEnv(ctx, t.Dir); err != nil {
 		return nil, err
 	}
-	if t.Limit, err = t.Go.limit(); err != nil {
+	if t.Limit, err = t.Go.timeout(); err != nil {
 		return nil, err
 	}
 	if t.Overlay, err = readUserOverlay(t.Go, t.Dir); err != nil {
 		return nil, err
 	}
-	temporary, err := RealPath(cmp.Or(t.Go["GOTMPDIR"], os.TempDir())) // where go test would run its binaries
+	tempDir, err := RealPath(cmp.Or(t.Go["GOTMPDIR"], os.TempDir())) // where go test would run its binaries
 	if err != nil {
 		return nil, err
 	}
-	if t.Scratch, err = os.MkdirTemp(temporary, "msgpath-check-"); err != nil {
+	if t.Scratch, err = os.MkdirTemp(tempDir, "msgpath-check-"); err != nil {
 		return nil, err
 	}
 	if err := t.load(ctx); err != nil {
@@ -82,21 +82,21 @@ func (t *Tree) load(ctx context.Context) error {
 	t.env = []string{
 		// The go command names files after $PWD, even with -C, and ignores an overlay that spells them differently.
 		"PWD=" + t.Dir,
-		"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " "), // if it were empty, that of go env -w would apply
+		"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " "), // if GOFLAGS were empty, the value from go env -w would apply
 	}
 	if err := t.useWorkspace(t.Go["GOWORK"]); err != nil {
 		return err
 	}
-	if err := t.list(ctx); err != nil {
+	if err := t.listPackages(ctx); err != nil {
 		return err
 	}
-	return t.unmatchedPatterns()
+	return t.checkPatternsMatch()
 }
 
 // Close removes the temporary files of a working tree, and of all trees that were derived from it.
 func (t *Tree) Close() { _ = os.RemoveAll(t.Scratch) }
 
-// Env returns the variables that the go command needs in addition to see the tree's modules.
+// Env returns the additional environment variables that the go command needs to see the tree's modules.
 func (t *Tree) Env() []string { return slices.Clone(t.env) }
 
 // clone returns a tree whose overlay, environment and map of packages can be changed.
@@ -108,10 +108,10 @@ func (t *Tree) clone() *Tree {
 	return &c
 }
 
-// Edited returns the tree with other texts for some files, by their absolute names. The text nil removes
-// a file. The graph of packages stays as it is.
+// Edited returns a copy of t in which some files have new contents. texts maps absolute file names to the contents,
+// and nil removes a file. The graph of packages stays as it is.
 func (t *Tree) Edited(texts map[string][]byte) (*Tree, error) {
-	saved, err := t.save(texts)
+	saved, err := t.saveOverlay(texts)
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +120,8 @@ func (t *Tree) Edited(texts map[string][]byte) (*Tree, error) {
 	return edited, nil
 }
 
-// save writes texts into temporary files, and returns the overlay that puts them in place.
-func (t *Tree) save(texts map[string][]byte) (Overlay, error) {
+// saveOverlay writes texts into temporary files, and returns the overlay that puts them in place.
+func (t *Tree) saveOverlay(texts map[string][]byte) (Overlay, error) {
 	dir, err := os.MkdirTemp(t.Scratch, "edited-")
 	if err != nil {
 		return nil, err
@@ -140,8 +140,8 @@ func (t *Tree) save(texts map[string][]byte) (Overlay, error) {
 	return saved, nil
 }
 
-// WithTests returns the tree with the test files that another has in a package, and with what they embed.
-// Only the other tree needs to have that package.
+// WithTests returns a copy of t in which pkg has other's test files, and the files that they embed. Only other
+// needs to have pkg.
 func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 	mixed := t.clone()
 	ours, theirs := t.Packages[pkg], other.Packages[pkg]
@@ -162,7 +162,7 @@ func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 		}
 	}
 	p := *ours
-	p.tests = theirs.tests
+	p.testFields = theirs.testFields
 	mixed.Packages[pkg] = &p
 	// The new tests may import packages that no test of this side needed.
 	for _, dep := range other.Deps(pkg) {
@@ -173,19 +173,20 @@ func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 	return mixed
 }
 
-// goArgs returns the arguments of go for a command that sees the tree. verb is one or two words.
+// goArgs returns the arguments for a go command that uses the tree's overlay. verb has the one or two words of
+// the subcommand, such as mod download.
 func (t *Tree) goArgs(verb []string, args ...string) ([]string, error) {
 	if len(t.Overlay) == 0 {
 		return slices.Concat(verb, args), nil
 	}
 	all := maps.Clone(t.Overlay)
-	maps.Copy(all, t.moduleFiles)
-	overlay, err := all.flag(t.Scratch)
+	maps.Copy(all, t.vendorOverlay)
+	overlay, err := all.saveAsFlag(t.Scratch)
 	return slices.Concat(verb, []string{overlay}, args), err
 }
 
-// output runs a go command that sees the tree, and returns its standard output.
-func (t *Tree) output(ctx context.Context, verb []string, args ...string) ([]byte, error) {
+// goOutput runs a go command with the tree's overlay and environment, and returns its standard output.
+func (t *Tree) goOutput(ctx context.Context, verb []string, args ...string) ([]byte, error) {
 	args, err := t.goArgs(verb, args...)
 	if err != nil {
 		return nil, err

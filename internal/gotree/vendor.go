@@ -9,44 +9,44 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// vendorList returns where the go command looks for vendor/modules.txt.
-func (t *Tree) vendorList() string {
+// vendorListPath returns where the go command looks for vendor/modules.txt.
+func (t *Tree) vendorListPath() string {
 	root := t.Go.Root()
-	if t.work != "" {
-		root = filepath.Dir(t.work)
+	if t.workFile != "" {
+		root = filepath.Dir(t.workFile)
 	}
 	return filepath.Join(root, "vendor", "modules.txt")
 }
 
-// vendors reports whether the go command takes dependencies from a vendor directory that is on disk.
-func (t *Tree) vendors() bool {
-	_, err := os.Stat(t.vendorList())
+// usesVendorDir reports whether the go command takes dependencies from a vendor directory that is on disk.
+func (t *Tree) usesVendorDir() bool {
+	_, err := os.Stat(t.vendorListPath())
 	return err == nil && !modFlag.MatchString(t.Go["GOFLAGS"])
 }
 
-// listWithOtherVendorList lists a base whose vendor/modules.txt differs. The go command reads that file past
-// the overlay, so the base cannot be built with -mod=vendor. Instead, each module is replaced by its
-// directory in vendor:
+// listWithChangedVendorList lists the packages of a base whose vendor/modules.txt differs from the file on disk. The
+// go command ignores the overlay for that file, so the base cannot be built with -mod=vendor. Instead, each module is
+// replaced by its directory in vendor:
 //
 //	replace example.org/lib => /shop/vendor/example.org/lib
 //
 // That needs no network and keeps the patches in vendor. Unlike a copy of vendor elsewhere, it also keeps the
 // names of the files, so unchanged packages come from the build cache.
-func (t *Tree) listWithOtherVendorList(ctx context.Context) error {
+func (t *Tree) listWithChangedVendorList(ctx context.Context) error {
 	t.env = append(t.env, "GOFLAGS="+t.Go["GOFLAGS"]+" -mod=readonly")
-	list, err := t.ReadFile(t.vendorList())
-	isOfWorkspace := strings.HasPrefix(string(list), "## workspace")
-	if err != nil || isOfWorkspace != (t.work != "") { // the base does not vendor
-		return t.list(ctx)
+	list, err := t.ReadFile(t.vendorListPath())
+	isWorkspaceList := strings.HasPrefix(string(list), "## workspace")
+	if err != nil || isWorkspaceList != (t.workFile != "") { // the base does not vendor
+		return t.listPackages(ctx)
 	}
 	modules := parseVendorList(string(list))
 	if err := t.replaceByVendored(modules); err != nil {
 		return err
 	}
-	if err := t.list(ctx); err != nil {
+	if err := t.listPackages(ctx); err != nil {
 		return err
 	}
-	// The modules get back the versions that -mod=vendor reports, so that the sides can be compared.
+	// Restore the versions that -mod=vendor would report, so that the sides can be compared.
 	for _, p := range t.Packages {
 		if p.Module != nil && !p.Module.Main && modules[p.Module.Path] != nil {
 			p.Module = modules[p.Module.Path]
@@ -81,12 +81,12 @@ func parseVendorList(list string) map[string]*Module {
 	return modules
 }
 
-// replaceByVendored fills [Tree.moduleFiles].
+// replaceByVendored fills t.vendorOverlay with module files that replace each of modules by its directory in vendor.
 func (t *Tree) replaceByVendored(modules map[string]*Module) error {
 	texts := make(map[string][]byte)
 	var directives strings.Builder
 	for path, m := range modules {
-		dir := filepath.Join(filepath.Dir(t.vendorList()), filepath.FromSlash(path))
+		dir := filepath.Join(filepath.Dir(t.vendorListPath()), filepath.FromSlash(path))
 		directives.WriteString("require " + modfile.AutoQuote(path) + " " + m.Version + "\n")
 		directives.WriteString("replace " + modfile.AutoQuote(path) + " => " + modfile.AutoQuote(dir) + "\n")
 		text := "module " + modfile.AutoQuote(path) + "\n"
@@ -96,24 +96,24 @@ func (t *Tree) replaceByVendored(modules map[string]*Module) error {
 		texts[filepath.Join(dir, "go.mod")] = []byte(text)
 	}
 
-	mains := []string{t.Go.Root()}
-	if t.work != "" {
-		work, err := t.readWorkspace(t.work)
+	mainModuleDirs := []string{t.Go.Root()}
+	if t.workFile != "" {
+		work, err := t.readWorkspace(t.workFile)
 		if err != nil {
 			return err
 		}
-		mains = nil
+		mainModuleDirs = nil
 		for _, use := range work.Use {
-			mains = append(mains, moduleDir(t.work, use.Path))
+			mainModuleDirs = append(mainModuleDirs, moduleDir(t.workFile, use.Path))
 		}
 		for _, replace := range work.Replace {
 			replace.Syntax.Token = nil
 		}
 		work.Syntax.Cleanup()
-		texts[t.work] = modfile.Format(work.Syntax)
-		t.env = append(t.env, "GOWORK="+t.work)
+		texts[t.workFile] = modfile.Format(work.Syntax)
+		t.env = append(t.env, "GOWORK="+t.workFile)
 	}
-	for _, dir := range mains {
+	for _, dir := range mainModuleDirs {
 		name := filepath.Join(dir, "go.mod")
 		text, err := t.withoutDependencies(name)
 		if err != nil {
@@ -123,7 +123,7 @@ func (t *Tree) replaceByVendored(modules map[string]*Module) error {
 	}
 
 	var err error
-	t.moduleFiles, err = t.save(texts)
+	t.vendorOverlay, err = t.saveOverlay(texts)
 	return err
 }
 

@@ -9,17 +9,17 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// useWorkspace makes the go command use a go.work as this side has it, or none for "".
+// useWorkspace makes the go command use this side's version of the given go.work file, or no workspace if file is "".
 //
-// It gets a copy in a temporary directory, because it maintains go.work.sum beside that file. The copy
+// The go command gets a copy in a temporary directory, because it writes go.work.sum beside go.work. The copy
 // leaves out the modules that this side lacks, since a go.work that is not committed applies to both sides.
 func (t *Tree) useWorkspace(file string) error {
-	t.work = file
+	t.workFile = file
 	switch {
 	case file == "":
 		t.env = append(t.env, "GOWORK=off")
 		return nil
-	case t.vendors(): // it must be beside the file, and agree with it
+	case t.usesVendorDir(): // no copy: the vendor directory must be beside go.work, and agree with it
 		t.env = append(t.env, "GOWORK="+file)
 		return nil
 	}

@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// keptCopies bounds the cache. A copy takes tens of megabytes, and each upgrade adds one.
-const keptCopies = 4
+// maxCachedCopies bounds the cache. A copy takes tens of megabytes, and each upgrade of msgpath adds one.
+const maxCachedCopies = 4
 
-// CountingCopy returns the path of a msgpath that is the running one with counters. The first
-// call builds it in the user's cache directory, and says so on log.
+// CountingCopy returns the path of a copy of the running msgpath that is built with counters enabled. The first
+// call builds the copy in the user's cache directory, and reports that to log.
 func CountingCopy(ctx context.Context, log io.Writer) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -27,8 +27,8 @@ func CountingCopy(ctx context.Context, log io.Writer) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return cached(filepath.Join(cache, "msgpath", "counting"), key, func(output string) error {
-		if err := findGo(); err != nil {
+	return cachedProgram(filepath.Join(cache, "msgpath", "counting"), key, func(output string) error {
+		if err := checkGoInstalled(); err != nil {
 			return err
 		}
 		source, err := Own()
@@ -54,13 +54,13 @@ func fingerprint() (string, error) {
 	return fmt.Sprintf("%x", sum[:12]), nil
 }
 
-// cached returns the program stored under key, and builds it if it is missing. It appears by
-// rename, so an interrupted or concurrent build never leaves a partial one.
-func cached(cache, key string, build func(output string) error) (string, error) {
+// cachedProgram returns the path of the program stored under key, and builds the program if it is missing. The program
+// is renamed into place, so an interrupted or concurrent build never leaves a partial one.
+func cachedProgram(cache, key string, build func(output string) error) (string, error) {
 	dir := filepath.Join(cache, key)
 	program := filepath.Join(dir, "msgpath"+exeSuffix)
 	if _, err := os.Stat(program); err == nil {
-		_ = os.Chtimes(dir, time.Time{}, time.Now()) // for evict; the cache may be read-only
+		_ = os.Chtimes(dir, time.Time{}, time.Now()) // records the use for evict; fails if the cache is read-only
 		return program, nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -78,17 +78,19 @@ func cached(cache, key string, build func(output string) error) (string, error) 
 	return program, nil
 }
 
-// evict removes the least recently used copies. What it cannot remove only costs disk space.
+// evict removes all but the maxCachedCopies most recently used copies. It ignores errors, which only cost disk space.
 func evict(cache string) {
 	entries, _ := os.ReadDir(cache)
-	used := make(map[string]time.Time)
+	lastUsed := make(map[string]time.Time)
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil {
-			used[entry.Name()] = info.ModTime()
+			lastUsed[entry.Name()] = info.ModTime()
 		}
 	}
-	newestFirst := slices.SortedFunc(maps.Keys(used), func(a, b string) int { return used[b].Compare(used[a]) })
-	for _, key := range newestFirst[min(keptCopies, len(used)):] {
+	newestFirst := slices.SortedFunc(maps.Keys(lastUsed), func(a, b string) int {
+		return lastUsed[b].Compare(lastUsed[a])
+	})
+	for _, key := range newestFirst[min(maxCachedCopies, len(lastUsed)):] {
 		_ = os.RemoveAll(filepath.Join(cache, key))
 	}
 }

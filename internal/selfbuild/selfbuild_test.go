@@ -44,9 +44,9 @@ func TestLocate(t *testing.T) {
 }
 
 func TestInherited(t *testing.T) {
-	flags, env := Source{settings: []debug.BuildSetting{
+	flags, env := Source{buildSettings: []debug.BuildSetting{
 		{Key: "-tags", Value: "other"}, {Key: "-trimpath", Value: "true"}, {Key: "CGO_ENABLED", Value: "0"}, {Key: "GOAMD64", Value: "v3"},
-	}}.inherited()
+	}}.inheritedSettings()
 	if got, want := append(flags, env...), []string{"-trimpath=true", "-buildvcs=false", "CGO_ENABLED=0", "GOAMD64=v3"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -67,7 +67,7 @@ func TestCache(t *testing.T) {
 	cache := t.TempDir()
 	builds := func(key int, failure error) (built bool) {
 		t.Helper()
-		_, err := cached(cache, strconv.Itoa(key), func(output string) error {
+		_, err := cachedProgram(cache, strconv.Itoa(key), func(output string) error {
 			built = true
 			return errors.Join(os.WriteFile(output, nil, 0o600), failure)
 		})
@@ -77,7 +77,7 @@ func TestCache(t *testing.T) {
 		return built
 	}
 	builds(0, errors.New("interrupted"))
-	for key := range keptCopies {
+	for key := range maxCachedCopies {
 		if !builds(key, nil) {
 			t.Errorf("copy %d was used before a build succeeded", key)
 		}
@@ -88,7 +88,7 @@ func TestCache(t *testing.T) {
 	if builds(0, nil) {
 		t.Error("a cached copy was rebuilt")
 	}
-	builds(keptCopies, nil)
+	builds(maxCachedCopies, nil)
 	if builds(0, nil) || !builds(1, nil) {
 		t.Error("a full cache did not evict the least recently used copy")
 	}

@@ -26,10 +26,10 @@ const modulePath = "github.com/msgpath/msgpath"
 type Source struct {
 	Dir string // the checkout; "" for a module version
 
-	version    string
-	downloaded bool                 // the running binary was built from the module cache
-	verified   []*debug.Module      // modules whose checksums the running binary records
-	settings   []debug.BuildSetting // of the running binary
+	version           string
+	isFromModuleCache bool                 // the running binary was built from the module cache
+	modulesWithSums   []*debug.Module      // modules whose checksums the running binary records
+	buildSettings     []debug.BuildSetting // the running binary's
 }
 
 // Own returns the source that the running binary was built from.
@@ -50,21 +50,21 @@ func Own() (Source, error) {
 	return locate(info, filepath.Join(filepath.Dir(file), "..", ".."), stat.ModTime())
 }
 
-// locate finds the source of a binary that was compiled in dir, which -trimpath makes relative.
+// locate finds the source of a binary that was compiled in dir at the time built. With -trimpath, dir is relative.
 func locate(info *debug.BuildInfo, dir string, built time.Time) (Source, error) {
-	s := Source{settings: info.Settings}
+	s := Source{buildSettings: info.Settings}
 	for _, m := range append([]*debug.Module{&info.Main}, info.Deps...) {
 		if m.Sum != "" {
-			s.verified = append(s.verified, m)
+			s.modulesWithSums = append(s.modulesWithSums, m)
 		}
 		if m.Path == modulePath && m.Replace == nil && semver.IsValid(m.Version) && semver.Build(m.Version) == "" { // not +dirty
-			s.version, s.downloaded = m.Version, m.Sum != ""
+			s.version, s.isFromModuleCache = m.Version, m.Sum != ""
 		}
 	}
-	if s.downloaded {
+	if s.isFromModuleCache {
 		return s, nil
 	}
-	switch err := unchanged(dir, built); {
+	switch err := checkUnchanged(dir, built); {
 	case err == nil:
 		s.Dir = dir
 	case s.version == "":
@@ -79,8 +79,8 @@ func IsCheckout(dir string) bool {
 	return err == nil && modfile.ModulePath(text) == modulePath
 }
 
-// unchanged returns an error unless dir is a checkout whose Go source is no newer than built.
-func unchanged(dir string, built time.Time) error {
+// checkUnchanged returns an error unless dir is a checkout whose Go source is no newer than built.
+func checkUnchanged(dir string, built time.Time) error {
 	if !filepath.IsAbs(dir) || !IsCheckout(dir) {
 		return errors.New("its checkout cannot be found")
 	}
@@ -107,7 +107,7 @@ func (s Source) String() string { return cmp.Or(s.Dir, modulePath+"@"+s.version)
 // Revision returns the abbreviated commit or the release of the source, or "" if it is unknown.
 func (s Source) Revision(ctx context.Context) string {
 	if s.Dir == "" {
-		commit, _ := module.PseudoVersionRev(s.version) // a release has none
+		commit, _ := module.PseudoVersionRev(s.version) // a release version names no commit
 		return cmp.Or(commit, s.version)
 	}
 	commit, _ := command.Text(ctx, s.Dir, nil, "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty=+dirty") // the source may be in no repository

@@ -19,7 +19,7 @@ import (
 var ErrNoStream = errors.New("open stream")
 
 // Exchange sends a request to a peer on a new stream and returns the response, of at most limit
-// bytes. It dials the peer if necessary. ctx bounds all of it.
+// bytes. It dials the peer if necessary. ctx bounds the dial, the request and the response.
 func Exchange(ctx context.Context, h host.Host, p peer.ID, id protocol.ID, request []byte, limit int) ([]byte, error) {
 	st, err := h.NewStream(ctx, p, id)
 	if err != nil {

@@ -35,8 +35,8 @@ func (f Field) Text() (string, error) {
 	return string(f.Bytes), nil //msgpath:uncounted an id or a topic, not a payload
 }
 
-// Prose returns the value of a string field that is only shown to people, with "?" for bytes that
-// are not UTF-8: nwaku does not check its strings.
+// Prose returns the value of a string field that is only shown to people. It replaces bytes that are not
+// UTF-8 with "?", because nwaku does not check its strings.
 func (f Field) Prose() string {
 	return strings.ToValidUTF8(string(f.Bytes), "?") //msgpath:uncounted a description, not a payload
 }
@@ -83,12 +83,12 @@ func AppendHead(b []byte, n protowire.Number, length int) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, n, protowire.BytesType), uint64(length))
 }
 
-// AppendBytes appends a length-delimited field, also if it is empty.
+// AppendBytes appends a length-delimited field, even if it is empty.
 func AppendBytes[T string | []byte](b []byte, n protowire.Number, value T) []byte {
 	return append(AppendHead(b, n, len(value)), value...)
 }
 
-// AppendVarint appends a varint field, also if it is zero.
+// AppendVarint appends a varint field, even if it is zero.
 //
 //msgpath:uncounted encodes a field around a message, and not the message
 func AppendVarint(b []byte, n protowire.Number, value uint64) []byte {

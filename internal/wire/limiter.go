@@ -17,11 +17,11 @@ const (
 	DefaultBurst = 500
 )
 
-// limiterPeers is how many peers a Limiter remembers, in about 1 MB. It is more than a node has
-// connections by default.
-const limiterPeers = 4096
+// maxLimiterPeers is how many peers a Limiter remembers, which takes about 1 MB. The number exceeds a node's default
+// number of connections.
+const maxLimiterPeers = 4096
 
-// A Limiter has a token bucket for each peer. When it is full it forgets the peer that has been
+// A Limiter has a token bucket for each peer. When it has too many peers, it forgets the one that has been
 // quiet for longest. A nil Limiter allows everything.
 type Limiter struct {
 	rate  rate.Limit
@@ -32,12 +32,12 @@ type Limiter struct {
 }
 
 // NewLimiter returns a Limiter that allows each peer burst requests at once and perSecond in the
-// long run. Zero means the default. For a negative rate it returns nil.
+// long run. Zero means DefaultRate or DefaultBurst. If perSecond is negative, NewLimiter returns nil.
 func NewLimiter(perSecond float64, burst int) *Limiter {
 	if perSecond < 0 {
 		return nil
 	}
-	buckets, _ := simplelru.NewLRU[peer.ID, *rate.Limiter](limiterPeers, nil) // fails only for a size below 1
+	buckets, _ := simplelru.NewLRU[peer.ID, *rate.Limiter](maxLimiterPeers, nil) // fails only for a size below 1
 	return &Limiter{rate: rate.Limit(cmp.Or(perSecond, DefaultRate)), burst: cmp.Or(burst, DefaultBurst), buckets: buckets}
 }
 
@@ -46,7 +46,7 @@ func (l *Limiter) Allow(p peer.ID, now time.Time) bool {
 	return l == nil || l.bucket(p).AllowN(now, 1)
 }
 
-// Wait waits until p may make n requests, at most the burst, and counts them.
+// Wait waits until p may make n requests, and counts them. n must not exceed the burst.
 func (l *Limiter) Wait(ctx context.Context, p peer.ID, n int) error {
 	if l == nil {
 		return ctx.Err()

@@ -31,13 +31,13 @@ func TestLimiter(t *testing.T) {
 	}
 
 	// New identities do not grow the table, and do not free a peer that keeps asking.
-	for i := range 3 * limiterPeers {
+	for i := range 3 * maxLimiterPeers {
 		l.Allow(peer.ID(strconv.Itoa(i)), start.Add(time.Hour))
 		if i%100 == 0 && l.Allow("a", start.Add(time.Hour)) {
 			t.Fatalf("forgotten after %d other peers", i)
 		}
 	}
-	if n := l.buckets.Len(); n != limiterPeers {
+	if n := l.buckets.Len(); n != maxLimiterPeers {
 		t.Errorf("%d buckets", n)
 	}
 

@@ -17,7 +17,7 @@ const (
 	fieldDesc      = 11
 )
 
-// A Status is the head of a response of store, light push 3.0.0 or filter.
+// A Status holds the fields that the responses of store, light push 3.0.0 and filter have in common.
 type Status struct {
 	RequestID string
 	Code      uint32
@@ -31,7 +31,7 @@ func (s Status) Append(b []byte) []byte {
 	return AppendBytes(b, fieldDesc, strings.ToValidUTF8(s.Desc, "?"))
 }
 
-// Take sets the member that f is the field of, and ignores other fields.
+// Take copies the value of f into s if f is the request id, the code or the description. It ignores other fields.
 func (s *Status) Take(f Field) (err error) {
 	switch {
 	case f.IsBytes(FieldRequestID):
@@ -44,8 +44,8 @@ func (s *Status) Take(f Field) (err error) {
 	return err
 }
 
-// CheckID returns an error if a response with the id got does not belong to the request sent.
-// A server may answer with UnknownID or an empty id.
+// CheckID returns an error if the id in a response (got) does not match the id of the request (sent).
+// It accepts UnknownID and an empty id, with which a server may answer.
 func CheckID(got, sent string) error {
 	if got != sent && got != UnknownID && got != "" {
 		return fmt.Errorf("answer is to request %.64q, not to %q", got, sent)

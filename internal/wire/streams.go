@@ -6,16 +6,16 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 )
 
-// Streams are the streams that peers have opened and that a goroutine is working on.
+// Streams tracks the inbound streams that are being handled, so that Close can reset them and wait for their handlers.
 type Streams struct {
-	mu     sync.Mutex
-	closed bool
-	open   map[network.Stream]bool
-	work   sync.WaitGroup
+	mu       sync.Mutex
+	closed   bool
+	open     map[network.Stream]bool
+	handlers sync.WaitGroup
 }
 
-// Handle runs work on a stream and closes the stream, or resets it after an error.
-// After Close it resets the stream at once.
+// Handle calls work and then closes st, or resets st if work returns an error.
+// After Close, Handle resets st without calling work.
 func (s *Streams) Handle(st network.Stream, work func() error) {
 	s.mu.Lock()
 	if s.closed {
@@ -27,13 +27,13 @@ func (s *Streams) Handle(st network.Stream, work func() error) {
 		s.open = make(map[network.Stream]bool)
 	}
 	s.open[st] = true
-	s.work.Add(1)
+	s.handlers.Add(1)
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.open, st)
-		s.work.Done()
+		s.handlers.Done()
 	}()
 	if err := work(); err != nil {
 		_ = st.Reset()
@@ -42,7 +42,7 @@ func (s *Streams) Handle(st network.Stream, work func() error) {
 	_ = st.Close()
 }
 
-// Close resets all streams and waits until nobody works on them.
+// Close resets all streams and waits until their work functions have returned.
 func (s *Streams) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -50,5 +50,5 @@ func (s *Streams) Close() {
 		_ = st.Reset()
 	}
 	s.mu.Unlock()
-	s.work.Wait()
+	s.handlers.Wait()
 }

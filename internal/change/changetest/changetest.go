@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// Of writes the two sides of a txtar archive and compares them. A line that begins with "-" is only in the
-// base, and one with "+" only in the working tree. Unless the archive has a go.mod, its module is
+// Of writes a base and a working tree from one txtar archive and compares them. A line that begins with "-" is only
+// in the base, and one with "+" only in the working tree. Unless the archive has a go.mod, its module is
 // example.org/shapes. o.Dir is ignored.
 func Of(t testing.TB, archive string, o gotree.Options) *change.Change {
 	t.Helper()
@@ -22,15 +22,15 @@ func Of(t testing.TB, archive string, o gotree.Options) *change.Change {
 	if o.Dir, err = gotree.RealPath(t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
-	baseDir, undo := t.TempDir(), make(gotree.Overlay)
+	baseDir, baseOverlay := t.TempDir(), make(gotree.Overlay)
 	files := txtar.Parse([]byte("-- go.mod --\nmodule example.org/shapes\n\ngo 1.24\n")).Files
 	for _, file := range append(files, txtar.Parse([]byte(archive)).Files...) {
 		name := filepath.Join(o.Dir, file.Name)
-		before, after := side(file.Data, "-", "+"), side(file.Data, "+", "-")
-		write(t, name, after)
+		before, after := textOfSide(file.Data, "-", "+"), textOfSide(file.Data, "+", "-")
+		writeFile(t, name, after)
 		if before != after {
-			undo[name] = filepath.Join(baseDir, file.Name)
-			write(t, undo[name], before)
+			baseOverlay[name] = filepath.Join(baseDir, file.Name)
+			writeFile(t, baseOverlay[name], before)
 		}
 	}
 	head, err := gotree.Open(t.Context(), o)
@@ -38,24 +38,25 @@ func Of(t testing.TB, archive string, o gotree.Options) *change.Change {
 		t.Fatal(err)
 	}
 	t.Cleanup(head.Close)
-	base, err := head.Base(t.Context(), undo)
+	base, err := head.Base(t.Context(), baseOverlay)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return change.Of(base, head)
 }
 
-func side(data []byte, own, other string) string {
+// textOfSide returns data without the lines that begin with otherPrefix, and with ownPrefix trimmed from the rest.
+func textOfSide(data []byte, ownPrefix, otherPrefix string) string {
 	var text strings.Builder
 	for line := range strings.Lines(string(data)) {
-		if !strings.HasPrefix(line, other) {
-			text.WriteString(strings.TrimPrefix(line, own))
+		if !strings.HasPrefix(line, otherPrefix) {
+			text.WriteString(strings.TrimPrefix(line, ownPrefix))
 		}
 	}
 	return text.String()
 }
 
-func write(t testing.TB, name, text string) {
+func writeFile(t testing.TB, name, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		t.Fatal(err)
@@ -65,8 +66,8 @@ func write(t testing.TB, name, text string) {
 	}
 }
 
-// Marks returns the rest of each comment of the working tree that begins with mark, by its position,
-// such as codec/frame.go:12.
+// Marks finds the comments in the working tree that begin with mark. It maps the position of each, such as
+// codec/frame.go:12, to the text after mark.
 func Marks(t testing.TB, c *change.Change, mark string) map[string]string {
 	t.Helper()
 	marks := make(map[string]string)

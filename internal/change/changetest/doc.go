@@ -1,2 +1,2 @@
-// Package changetest makes a change from the text of an archive, for tests.
+// Package changetest builds a [change.Change] from a txtar archive, for tests.
 package changetest
