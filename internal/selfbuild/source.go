@@ -58,7 +58,8 @@ func locate(info *debug.BuildInfo, dir string, built time.Time) (Source, error) 
 			s.modulesWithSums = append(s.modulesWithSums, m)
 		}
 		if m.Path == modulePath && m.Replace == nil && semver.IsValid(m.Version) && semver.Build(m.Version) == "" { // not +dirty
-			s.version, s.isFromModuleCache = m.Version, m.Sum != ""
+			s.version = m.Version
+			s.isFromModuleCache = m.Sum != ""
 		}
 	}
 	if s.isFromModuleCache {

@@ -22,7 +22,8 @@ func Of(t testing.TB, archive string, o gotree.Options) *change.Change {
 	if o.Dir, err = gotree.RealPath(t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
-	baseDir, baseOverlay := t.TempDir(), make(gotree.Overlay)
+	baseDir := t.TempDir()
+	baseOverlay := make(gotree.Overlay)
 	files := txtar.Parse([]byte("-- go.mod --\nmodule example.org/shapes\n\ngo 1.24\n")).Files
 	for _, file := range append(files, txtar.Parse([]byte(archive)).Files...) {
 		name := filepath.Join(o.Dir, file.Name)
