@@ -101,8 +101,8 @@ func (t *Tree) checkPatternsMatch() (err error) {
 	return err
 }
 
-// localPath returns pattern as an absolute path without symbolic links, and whether pattern names directories
-// rather than import paths.
+// localPath returns pattern as an absolute path, and whether pattern names directories rather than import paths.
+// It resolves the symbolic links of an absolute pattern that exists. A relative one is joined to t.Dir, which has none.
 func (t *Tree) localPath(pattern string) (path string, isLocal bool) {
 	if !filepath.IsAbs(pattern) {
 		return filepath.Join(t.Dir, pattern), build.IsLocalImport(filepath.ToSlash(pattern))
