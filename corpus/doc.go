@@ -2,15 +2,15 @@
 // run with real traffic.
 //
 // [Writer.Record] queues a message and never blocks, [Writer.Run] writes the queue, and [Read]
-// returns the messages in the order of arrival. A file that was cut or damaged, or is no
-// corpus, is an error with the record and its offset.
+// returns the messages in the order of arrival. For a file that is truncated, corrupt or not a
+// corpus, Read returns an error with the record and its offset.
 //
 // # Format
 //
 // A file is a header, records and an end mark. The header is the text
 // "msgpath corpus 1\n", 17 bytes. A record is
 //
-//	length    unsigned varint, of body in bytes, 1 to MaxRecord
+//	length    unsigned varint: the size of body in bytes, 1 to MaxRecord
 //	body      arrival   8 bytes, Unix time in ns, signed, big-endian
 //	          topic     unsigned varint length, then the pubsub topic
 //	          message   the rest: the bytes that came over the wire
@@ -18,21 +18,21 @@
 //	          and bodies up to here
 //
 // and the end mark is a record of length 0, without a body. Since the checksum covers all
-// records before it, a missing or moved record is found like a changed byte. The end mark
+// records before it, a missing or moved record is detected just as a changed byte is. The end mark
 // shows that the file was not cut between two records.
 //
-// The format is this package's own because libp2p's traces have no messages, a packet capture is
-// encrypted, and an archive keeps fields and not bytes.
+// The package has a format of its own because libp2p's traces do not contain the messages, a packet
+// capture is encrypted, and an archive stores a message's fields and not its wire bytes.
 //
 // # Files
 //
-// A file has at most Options.MaxBytes. When it is full, and when a new Writer finds one, FILE
-// becomes FILE.1, FILE.1 becomes FILE.2 and so on, and the oldest beyond Options.Files is
-// removed. A file that is no corpus is never renamed or removed.
+// FILE stands for Options.Path. A file has at most Options.MaxBytes. When FILE is full, and when a new
+// Writer finds that it exists, FILE becomes FILE.1, FILE.1 becomes FILE.2 and so on, and the oldest file
+// beyond Options.Files is removed. A file that is not a corpus is never renamed or removed.
 //
-// Messages reach the file when it is full, at Close and every second. A killed process loses
-// the later ones and leaves a file without an end mark. Read returns its whole records and then
-// an error; the next Writer with the same path repairs it. Nothing is fsynced.
+// Writes are buffered, and flushed every second, when the file is full and at Close. A killed process loses
+// the unflushed messages and leaves a file without an end mark. Read returns that file's complete records
+// and then an error; the next Writer with the same path repairs the file. Nothing is fsynced.
 //
 // # Run, Close and failure
 //
@@ -43,7 +43,7 @@
 //
 // # Limits
 //
-// The queue has room for [QueueMessages] messages of [QueueBytes] in all. A message without
-// room is dropped and counted, and so is one that no file can hold. The Writer keeps the bytes
-// of a message without copying them. One Writer may use a path at a time; nothing checks that.
+// The queue holds at most [QueueMessages] messages, of [QueueBytes] in total. A message that does not fit
+// is dropped and counted, and so is one that is too large for any file. The Writer keeps the bytes
+// of a message without copying them. Only one Writer may use a path at a time; nothing checks that.
 package corpus

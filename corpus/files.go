@@ -9,22 +9,22 @@ import (
 	"os"
 )
 
-// file is the file that is written.
+// file is the corpus file that a Writer is writing to.
 type file struct {
 	encoder
-	f      *os.File
+	osFile *os.File
 	buffer *bufio.Writer
 }
 
-// name returns the name of the file that is i rotations old.
-func (o Options) name(i int) string {
+// rotatedPath returns the path of the file that is i rotations old.
+func (o Options) rotatedPath(i int) string {
 	if i == 0 {
 		return o.Path
 	}
 	return fmt.Sprintf("%s.%d", o.Path, i)
 }
 
-// createFile rotates the files and creates FILE.
+// createFile rotates the existing files, creates o.Path and writes its header.
 func (o Options) createFile() (*file, error) {
 	if err := o.rotate(); err != nil {
 		return nil, err
@@ -33,23 +33,25 @@ func (o Options) createFile() (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &file{f: f, buffer: bufio.NewWriterSize(f, bufferSize)}
+	out := &file{osFile: f, buffer: bufio.NewWriterSize(f, bufferSize)}
 	out.w = out.buffer
-	if err := errors.Join(out.header(), out.buffer.Flush()); err != nil {
+	if err := errors.Join(out.writeHeader(), out.buffer.Flush()); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return out, nil
 }
 
-// close writes the end mark and closes the file, also if that fails.
-func (f *file) close() error { return errors.Join(f.end(), f.buffer.Flush(), f.f.Close()) }
+// close writes the end mark, flushes the buffer and closes the file. It closes the file even if a write fails.
+func (f *file) close() error {
+	return errors.Join(f.writeEndMark(), f.buffer.Flush(), f.osFile.Close())
+}
 
-// rotate renames FILE to FILE.1, FILE.1 to FILE.2 and so on, up to the first gap, and removes
-// the file that would be too old.
+// rotate renames FILE (o.Path) to FILE.1, FILE.1 to FILE.2 and so on, up to the first file that does not exist.
+// If all o.Files files exist, it first removes the oldest.
 func (o Options) rotate() error {
 	last := 0
 	for ; last < o.Files; last++ {
-		if err := checkCorpus(o.name(last)); errors.Is(err, fs.ErrNotExist) {
+		if err := checkCorpus(o.rotatedPath(last)); errors.Is(err, fs.ErrNotExist) {
 			break
 		} else if err != nil {
 			return err
@@ -57,20 +59,20 @@ func (o Options) rotate() error {
 	}
 	if last == o.Files {
 		last--
-		if err := os.Remove(o.name(last)); err != nil {
+		if err := os.Remove(o.rotatedPath(last)); err != nil {
 			return err
 		}
 	}
 	for ; last > 0; last-- {
-		if err := os.Rename(o.name(last-1), o.name(last)); err != nil {
+		if err := os.Rename(o.rotatedPath(last-1), o.rotatedPath(last)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkCorpus returns an error for a file that is no corpus, and so must not be renamed or
-// removed. An empty file is a corpus: its Writer was killed at once.
+// checkCorpus returns an error for a file that is not a corpus, and so must not be renamed or
+// removed. An empty file counts as a corpus whose Writer was killed before it wrote the header.
 func checkCorpus(path string) error {
 	if info, err := os.Lstat(path); err != nil {
 		return err
@@ -84,14 +86,14 @@ func checkCorpus(path string) error {
 		return err
 	}
 	defer f.Close()
-	if err := newDecoder(f).header(); err != nil && !errors.Is(err, errTruncated) {
+	if err := newDecoder(f).readHeader(); err != nil && !errors.Is(err, errTruncated) {
 		return fmt.Errorf("%s is there and is no recording of this version: %w", path, err)
 	}
 	return nil
 }
 
-// repair cuts a file of a killed Writer behind its last whole record, and writes the end mark.
-// It does not change a file that is whole, or damaged in another way.
+// repair truncates the file of a killed Writer after its last complete record, and appends the end mark.
+// It does not change a file that is complete, or damaged in another way.
 func repair(path string) error {
 	if err := checkCorpus(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -103,18 +105,18 @@ func repair(path string) error {
 		return err
 	}
 	d := newDecoder(f)
-	for err = d.header(); err == nil; {
+	for err = d.readHeader(); err == nil; {
 		_, err = d.next()
 	}
-	if !errors.Is(err, errTruncated) || d.end == 0 {
+	if !errors.Is(err, errTruncated) || d.validEnd == 0 {
 		return f.Close()
 	}
-	e := encoder{w: f, sum: d.endSum}
-	if err = f.Truncate(d.end); err == nil {
-		_, err = f.Seek(d.end, io.SeekStart)
+	e := encoder{w: f, sum: d.validSum}
+	if err = f.Truncate(d.validEnd); err == nil {
+		_, err = f.Seek(d.validEnd, io.SeekStart)
 	}
 	if err == nil {
-		err = e.end()
+		err = e.writeEndMark()
 	}
 	return errors.Join(err, f.Close())
 }

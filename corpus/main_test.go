@@ -16,14 +16,14 @@ func encoded(t testing.TB, records ...Record) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	e := encoder{w: &b}
-	err := e.header()
+	err := e.writeHeader()
 	for _, r := range records {
 		if err == nil {
-			err = e.record(r)
+			err = e.writeRecord(r)
 		}
 	}
 	if err == nil {
-		err = e.end()
+		err = e.writeEndMark()
 	}
 	if err != nil {
 		t.Fatal(err)

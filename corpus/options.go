@@ -14,24 +14,24 @@ const (
 	DefaultMaxBytes = 256 << 20
 	DefaultFiles    = 4
 
-	MinMaxBytes = 4096 // the least MaxBytes
+	MinMaxBytes = 4096 // the smallest valid Options.MaxBytes, apart from 0
 
-	QueueMessages = 4096     // most messages that wait to be written
-	QueueBytes    = 32 << 20 // most bytes that they have
+	QueueMessages = 4096     // maximum number of messages that wait to be written
+	QueueBytes    = 32 << 20 // maximum total size of the waiting messages
 )
 
 const (
-	flushEvery = time.Second
-	bufferSize = 64 << 10
+	flushInterval = time.Second
+	bufferSize    = 64 << 10
 )
 
 // Options say where and how much a [Writer] records. Path is required.
 type Options struct {
-	Path     string // FILE
-	MaxBytes int64  // of each file; 0: DefaultMaxBytes
-	Files    int    // kept: FILE, FILE.1 …; 0: DefaultFiles
+	Path     string // the file to record to; older files are Path.1, Path.2 and so on
+	MaxBytes int64  // maximum size of each file; 0 means DefaultMaxBytes
+	Files    int    // how many files are kept, including Path; 0 means DefaultFiles
 
-	Logger *slog.Logger // nil: discarded
+	Logger *slog.Logger // nil discards the log
 }
 
 // Validate reports everything wrong with o.

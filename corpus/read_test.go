@@ -27,7 +27,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 		})).Draw(rt, "records")
 		data := encoded(t, want...)
-		size := int64(len(header) + endSize)
+		size := int64(len(header) + endMarkSize)
 		for _, r := range want {
 			size += r.size()
 		}
@@ -77,7 +77,7 @@ func TestTruncated(t *testing.T) {
 			t.Errorf("cut at %d: error %q, want that it names %q", n, err, where)
 		}
 	}
-	_, err := read(data[:len(data)-endSize-100])
+	_, err := read(data[:len(data)-endMarkSize-100])
 	if want := "record 3 at offset 0x4c: truncated: want 159 bytes, have 63"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q, want %q", err, want)
 	}
@@ -160,7 +160,7 @@ func TestMalformed(t *testing.T) {
 	for _, body := range []string{"short", "8 bytes.", "8 bytes.\x05abc", "8 bytes.\xff"} {
 		var b bytes.Buffer
 		e := encoder{w: &b}
-		if err := errors.Join(e.header(), e.write(append([]byte{byte(len(body))}, body...)), e.checksum(), e.end()); err != nil {
+		if err := errors.Join(e.writeHeader(), e.write(append([]byte{byte(len(body))}, body...)), e.writeChecksum(), e.writeEndMark()); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := read(b.Bytes()); err == nil || !strings.Contains(err.Error(), "record 1 at offset 0x11: malformed") {

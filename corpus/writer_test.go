@@ -87,7 +87,7 @@ func TestReachesTheFileWithinASecond(t *testing.T) {
 		if n := w.Stats().Recorded; n != 0 {
 			t.Errorf("%d messages counted before they are in the file", n)
 		}
-		time.Sleep(flushEvery + time.Millisecond)
+		time.Sleep(flushInterval + time.Millisecond)
 		synctest.Wait()
 		if n := w.Stats().Recorded; n != 1 {
 			t.Errorf("%d messages counted after a second, want 1", n)
@@ -146,14 +146,14 @@ func TestRotation(t *testing.T) {
 	}
 	var all []string
 	for i := o.Files - 1; i >= 0; i-- {
-		info, err := os.Stat(o.name(i))
+		info, err := os.Stat(o.rotatedPath(i))
 		if err != nil || info.Size() > o.MaxBytes {
-			t.Errorf("%s has %d bytes, want at most %d (%v)", o.name(i), info.Size(), o.MaxBytes, err)
+			t.Errorf("%s has %d bytes, want at most %d (%v)", o.rotatedPath(i), info.Size(), o.MaxBytes, err)
 		}
 		if info.Mode().Perm() != 0o600 {
-			t.Errorf("%s may be read by others: %v", o.name(i), info.Mode())
+			t.Errorf("%s may be read by others: %v", o.rotatedPath(i), info.Mode())
 		}
-		all = append(all, messages(t, o.name(i))...)
+		all = append(all, messages(t, o.rotatedPath(i))...)
 	}
 	for i, m := range all {
 		if want := fmt.Sprintf("%02d", n-len(all)+i); m[:2] != want {
@@ -172,13 +172,13 @@ func TestFileIsFullToTheByte(t *testing.T) {
 		o := Options{Path: filepath.Join(t.TempDir(), "x.corpus"), MaxBytes: MinMaxBytes}
 		w := create(t, o)
 		first := at(1, "a")
-		rest := int(o.MaxBytes) - len(header) - endSize - int(first.size()) - int(at(2, strings.Repeat("x", 2000)).size()) + 2000
+		rest := int(o.MaxBytes) - len(header) - endMarkSize - int(first.size()) - int(at(2, strings.Repeat("x", 2000)).size()) + 2000
 		w.Record(first)
 		w.Record(at(2, strings.Repeat("x", rest+extra)))
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := os.Stat(o.name(1)); (err == nil) != (extra == 1) {
+		if _, err := os.Stat(o.rotatedPath(1)); (err == nil) != (extra == 1) {
 			t.Errorf("%d bytes more than fit: rotated file: %v", extra, err)
 		}
 		if info, err := os.Stat(o.Path); err != nil || extra == 0 && info.Size() != o.MaxBytes {
@@ -326,12 +326,12 @@ func TestFailureTurnsRecordingOff(t *testing.T) {
 		fail func(t *testing.T, w *Writer)
 	}{
 		{"write", func(t *testing.T, w *Writer) {
-			if err := w.file.f.Close(); err != nil {
+			if err := w.file.osFile.Close(); err != nil {
 				t.Fatal(err)
 			}
 		}},
 		{"rotation", func(t *testing.T, w *Writer) {
-			if err := os.WriteFile(w.options.name(1), []byte("not ours"), 0o600); err != nil {
+			if err := os.WriteFile(w.options.rotatedPath(1), []byte("not ours"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}},

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// Values of the selectors, as they are written in CSV and on the command line.
+// Values of the fields of a Combination, as they are written in CSV and on the command line.
 const (
 	DualWrite = "dual-write" // commits the order, then publishes
 	Outbox    = "outbox"     // commits the order with its message; a dispatcher publishes
 
-	NoCrash      = "none" // of producer and consumer
+	NoCrash      = "none" // valid for both the producer and the consumer
 	BeforeCommit = "before-commit"
 	AfterCommit  = "after-commit" // producer: before publishing; consumer: before acknowledging
 	AfterPublish = "after-publish"
@@ -22,20 +22,20 @@ const (
 
 	NoDedup     = "no-dedup"
 	Inbox       = "inbox"        // remembers the message in the transaction of the effect
-	SeenCache   = "seen-cache"   // remembers it in memory
-	ClaimFirst  = "claim-first"  // commits its identity, then runs the effect
-	RecordAfter = "record-after" // commits the effect, then its identity
+	SeenCache   = "seen-cache"   // remembers the message in memory
+	ClaimFirst  = "claim-first"  // commits the message's identity, then runs the effect
+	RecordAfter = "record-after" // commits the effect, then the message's identity
 	AckFirst    = "ack-first"    // acknowledges, then runs the effect
 
 	Database = "database" // the effect is a row in the consumer's database
-	External = "external" // the effect is a call to someone else's API
+	External = "external" // the effect is a call to the API of a third party, the provider
 
 	NoProvider = "n/a"    // the effect is in the database
 	NoKey      = "no-key" // the provider runs each call
-	Key        = "key"    // the provider recognises a repeated call
+	Key        = "key"    // the provider recognises a repeated call by its idempotency key
 )
 
-// MaxExtra is the most extra deliveries that All goes through. A Combination may have more.
+// MaxExtra is the largest number of extra deliveries in the combinations of All. A Combination may have more.
 const MaxExtra = 3
 
 // Combination says how both sides are built and when they die.
@@ -43,13 +43,13 @@ type Combination struct {
 	Producer      string `json:"producer"`
 	ProducerCrash string `json:"producer_crash"`
 	Consumer      string `json:"consumer"`
-	ConsumerCrash string `json:"consumer_crash"` // during the first delivery
+	ConsumerCrash string `json:"consumer_crash"` // happens during the first delivery
 	Effect        string `json:"effect"`
 	Provider      string `json:"provider"`
 	Extra         int    `json:"extra"` // deliveries that the broker repeats without a crash
 }
 
-// Example is the combination that the lab begins with: both sides die, and one effect remains.
+// Example is the combination that the lab shows first: both sides die, and the effect still happens exactly once.
 var Example = Combination{Outbox, AfterPublish, Inbox, AfterEffect, Database, NoProvider, 1}
 
 // A Selector is a field of Combination with the values that it may have.
@@ -74,7 +74,7 @@ func (c Combination) Values() []string {
 	return []string{c.Producer, c.ProducerCrash, c.Consumer, c.ConsumerCrash, c.Effect, c.Provider, strconv.Itoa(c.Extra)}
 }
 
-// Parse makes a Combination of values in the order of Selectors. Its error names everything that is wrong.
+// Parse returns the Combination with the given values, in the order of Selectors. Its error names all that is wrong.
 func Parse(values []string) (Combination, error) {
 	if len(values) != len(Selectors) {
 		return Combination{}, fmt.Errorf("crashlab: %d values, want %d", len(values), len(Selectors))

@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// Report is what a proof has found: real processes were killed as combinations say.
+// Report is the result of a proof, which kills real processes at the crash points of combinations and compares
+// the outcome with the model.
 type Report struct {
 	Date      time.Time `json:"date"`
-	Commit    string    `json:"commit"` // of the processes, "+dirty" at its end if the source had changes
+	Commit    string    `json:"commit"` // the commit that the processes were built from; ends in "+dirty" if the source had changes
 	Database  string    `json:"database"`
 	Transport string    `json:"transport"`
 	CPUs      int       `json:"cpus"`
@@ -21,27 +22,27 @@ type Report struct {
 	Orders    []Order   `json:"orders,omitempty"`
 }
 
-// Order is what came of one order.
+// Order is the outcome of one order in a proof.
 type Order struct {
 	Combination
 	Acknowledges string   `json:"acknowledges"` // Completed or Accepted
-	Processes    int      `json:"processes"`    // that were started
+	Processes    int      `json:"processes"`    // number of processes that were started
 	Killed       []string `json:"killed"`       // crash points at which processes died, in order
 
 	Publications int     `json:"publications"`
 	Deliveries   int     `json:"deliveries"`
 	Effects      int     `json:"effects"`
 	Verdict      Verdict `json:"verdict"`
-	Mismatch     string  `json:"mismatch,omitempty"` // what differs from the model, with both traces
+	Mismatch     string  `json:"mismatch,omitempty"` // what differs from the model, with the real steps and the model's
 }
 
-// When a consumer acknowledges a delivery.
+// Values of Order.Acknowledges, which says when the consumer acknowledges a delivery.
 const (
-	Completed = "completed" // the effect is committed
-	Accepted  = "accepted"  // the inbox has stored the message
+	Completed = "completed" // once the effect is committed
+	Accepted  = "accepted"  // once the inbox has stored the message
 )
 
-// ReadReports reads JSON files.
+// ReadReports reads one Report from each of the named JSON files.
 func ReadReports(files fs.FS, names ...string) ([]Report, error) {
 	reports := make([]Report, len(names))
 	for i, name := range names {
@@ -57,24 +58,24 @@ func ReadReports(files fs.FS, names ...string) ([]Report, error) {
 }
 
 // Mismatches returns the orders that differ from the model.
-func (r Report) Mismatches() (wrong []Order) {
+func (r Report) Mismatches() (mismatches []Order) {
 	for _, o := range r.Orders {
 		if o.Mismatch != "" {
-			wrong = append(wrong, o)
+			mismatches = append(mismatches, o)
 		}
 	}
-	return wrong
+	return mismatches
 }
 
-// Totals returns how many combinations r has, how many processes were started, and how many of them killed.
+// Totals returns the number of distinct combinations in r, of processes started, and of processes killed.
 func (r Report) Totals() (combinations, processes, kills int) {
-	different := make(map[Combination]bool)
+	distinct := make(map[Combination]bool)
 	for _, o := range r.Orders {
-		different[o.Combination] = true
+		distinct[o.Combination] = true
 		processes += o.Processes
 		kills += len(o.Killed)
 	}
-	return len(different), processes, kills
+	return len(distinct), processes, kills
 }
 
 // WriteReports writes each mismatch, and then a table with a line for each report.
@@ -82,12 +83,12 @@ func WriteReports(w io.Writer, reports ...Report) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "Database\tTransport\tCombinations\tProcesses\tKills\tMismatches\tSeconds\tDate\tCommit")
 	for _, r := range reports {
-		wrong := r.Mismatches()
-		for _, o := range wrong {
+		mismatches := r.Mismatches()
+		for _, o := range mismatches {
 			fmt.Fprintf(w, "MISMATCH %v, acknowledges what is %s\n%s\n", o.Values(), o.Acknowledges, o.Mismatch)
 		}
 		combinations, processes, kills := r.Totals()
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%.0f\t%s\t%s\n", r.Database, r.Transport, combinations, processes, kills, len(wrong), r.Seconds, r.Date.Format(time.DateOnly), r.Commit)
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%.0f\t%s\t%s\n", r.Database, r.Transport, combinations, processes, kills, len(mismatches), r.Seconds, r.Date.Format(time.DateOnly), r.Commit)
 	}
 	return table.Flush()
 }

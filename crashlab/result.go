@@ -11,15 +11,15 @@ import (
 // Verdict is what became of the order.
 type Verdict string
 
-// Verdicts. They exclude each other.
+// Verdicts. A run has exactly one of them.
 const (
 	OneEffect  Verdict = "one effect"
 	Duplicate  Verdict = "duplicate effects"
 	LostIntent Verdict = "accepted intent lost" // the order is stored, and no message was ever published
-	LostEffect Verdict = "effect lost"          // the message was delivered, and nothing came of it
+	LostEffect Verdict = "effect lost"          // the message was delivered, and had no effect
 )
 
-// Headline is the verdict as a sentence.
+// Headline returns the verdict as a sentence.
 func (v Verdict) Headline() string {
 	return map[Verdict]string{
 		OneEffect:  "Exactly one effect: nothing was lost or applied twice",
@@ -29,13 +29,13 @@ func (v Verdict) Headline() string {
 	}[v]
 }
 
-// Result is a run from start to rest.
+// Result is a complete run of one Combination.
 type Result struct {
-	State         // at rest
-	Steps []State // all of them, the last one is State
+	State         // the final state
+	Steps []State // the state after each step; the last one equals State
 }
 
-// Run takes every step of c.
+// Run runs c from the start until nothing is left to do.
 func Run(c Combination) Result {
 	r := Result{State: Start(c)}
 	for !r.AtRest() {
@@ -45,7 +45,7 @@ func Run(c Combination) Result {
 	return r
 }
 
-// Verdict judges a run that is at rest.
+// Verdict returns the outcome of a run whose final state is s.
 func (s State) Verdict() Verdict {
 	switch {
 	case s.Publications == 0:
@@ -59,8 +59,8 @@ func (s State) Verdict() Verdict {
 	}
 }
 
-// Holds reports whether the design of c, which is everything but crashes and extra
-// deliveries, has one effect for each pair of crashes and up to MaxExtra extra deliveries.
+// Holds reports whether the design of c has exactly one effect for each pair of crashes and up to MaxExtra
+// extra deliveries. The design is all of c except its crashes and extra deliveries.
 func (c Combination) Holds() bool {
 	for _, c.ProducerCrash = range Selectors[1].Values {
 		for _, c.ConsumerCrash = range Selectors[3].Values {
@@ -76,8 +76,8 @@ func (c Combination) Holds() bool {
 
 // Reason says in a sentence or two why this run ended as it did.
 func (r Result) Reason() string {
-	died := slices.ContainsFunc(r.Steps, func(s State) bool { return s.Kind == ConsumerDies })
-	undone := died && r.ConsumerCrash == AfterEffect && r.Effect == Database && r.Consumer != RecordAfter
+	consumerDied := slices.ContainsFunc(r.Steps, func(s State) bool { return s.Kind == ConsumerDies })
+	rolledBack := consumerDied && r.ConsumerCrash == AfterEffect && r.Effect == Database && r.Consumer != RecordAfter
 	switch verdict := r.Verdict(); {
 	case verdict == LostIntent:
 		return "The order was committed and its message was not. An outbox commits both at once."
@@ -97,15 +97,15 @@ func (r Result) Reason() string {
 
 	case r.Calls > 1:
 		return "The effect was asked for more than once. The provider's key made the repeats harmless."
-	case undone && r.Consumer == Inbox && r.Deliveries > 2:
+	case rolledBack && r.Consumer == Inbox && r.Deliveries > 2:
 		return "The crash undid effect and inbox entry together. The inbox stopped the later copies."
-	case undone && r.Consumer == Inbox:
+	case rolledBack && r.Consumer == Inbox:
 		return "The crash undid effect and inbox entry together, so the next delivery did both."
-	case undone:
+	case rolledBack:
 		return "The crash undid the effect, so the next copy was the first to count."
 	case r.Deliveries == 1:
 		return "The message was delivered once, so nothing had to be recognised."
-	case r.Consumer == NoDedup || r.Consumer == AckFirst || died && r.Deliveries == 2 && r.ConsumerCrash == BeforeEffect:
+	case r.Consumer == NoDedup || r.Consumer == AckFirst || consumerDied && r.Deliveries == 2 && r.ConsumerCrash == BeforeEffect:
 		return "The crash came before the effect, so the next copy was the first to count."
 	case r.Consumer == Inbox:
 		return "The inbox stopped every copy that came after the effect."
@@ -114,25 +114,25 @@ func (r Result) Reason() string {
 	}
 }
 
-// Header has the columns of Row.
+// Header names the columns of Row.
 var Header = strings.Split("producer,producer_crash,consumer,consumer_crash,effect,provider,extra,"+
 	"publications,deliveries,effects,lost_intent,lost_effect,verdict,steps", ",")
 
 // Row returns the result as a row of CSV.
 func (r Result) Row() []string {
-	verdict, lost := r.Verdict(), map[bool]string{false: "0", true: "1"}
+	verdict, digit := r.Verdict(), map[bool]string{false: "0", true: "1"}
 	return append(r.Values(), strconv.Itoa(r.Publications), strconv.Itoa(r.Deliveries), strconv.Itoa(r.Effects),
-		lost[verdict == LostIntent], lost[verdict == LostEffect], string(verdict), strconv.Itoa(len(r.Steps)))
+		digit[verdict == LostIntent], digit[verdict == LostEffect], string(verdict), strconv.Itoa(len(r.Steps)))
 }
 
-// StoredHeader names what Stored returns.
+// StoredHeader names the four values that Stored returns.
 var StoredHeader = [4]string{"Order", "Outbox pending", "Inbox committed", "Effects"}
 
-// Stored says in a word each what is stored of the order, in the outbox, in the inbox, and
-// how many effects there are. "None" is an outbox or inbox that this design does not have.
+// Stored returns four short texts that say what is stored in state s: the order, the message in the outbox, the
+// inbox entry and the number of effects. "None" means that this design has no outbox, or no inbox.
 func (s State) Stored() [4]string {
-	yes := map[bool]string{false: "No", true: "Yes"}
-	stored := [4]string{"Absent", yes[s.Pending], yes[s.Known], strconv.Itoa(s.Effects)}
+	yesNo := map[bool]string{false: "No", true: "Yes"}
+	stored := [4]string{"Absent", yesNo[s.Pending], yesNo[s.Known], strconv.Itoa(s.Effects)}
 	if s.Order {
 		stored[0] = "Committed"
 	}

@@ -22,7 +22,7 @@ type Database[Tx any] struct {
 	Close func() error
 }
 
-// Create makes the tables of all roles.
+// Create creates the tables that the producer, the dispatcher and the consumer need.
 func (db Database[Tx]) Create(ctx context.Context) error {
 	if err := db.Migrate(ctx); err != nil {
 		return err
@@ -32,12 +32,12 @@ func (db Database[Tx]) Create(ctx context.Context) error {
 	})
 }
 
-// Insert adds a row for an order to a table.
+// Insert adds a row for the order with the given number to table.
 func (db Database[Tx]) Insert(ctx context.Context, tx Tx, table string, number int) error {
 	return db.Exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (number) VALUES (%d)", table, number))
 }
 
-// Rows returns how many rows a table has for an order.
+// Rows returns how many rows table has for the order with the given number.
 func (db Database[Tx]) Rows(ctx context.Context, table string, number int) (int, error) {
 	return db.Count(ctx, fmt.Sprintf("SELECT count(*) FROM %s WHERE number = %d", table, number))
 }
@@ -45,7 +45,7 @@ func (db Database[Tx]) Rows(ctx context.Context, table string, number int) (int,
 // IsPostgres reports whether database is the URL of a PostgreSQL database, and not a file.
 func IsPostgres(database string) bool { return strings.HasPrefix(database, "postgres:") }
 
-// OpenSQLite opens a file.
+// OpenSQLite opens the SQLite database in file.
 func OpenSQLite(_ context.Context, file string) (Database[*sql.Tx], error) {
 	db, err := sqlite.Open(file)
 	if err != nil {
@@ -64,7 +64,7 @@ func OpenSQLite(_ context.Context, file string) (Database[*sql.Tx], error) {
 	}, nil
 }
 
-// OpenPostgres connects to a server.
+// OpenPostgres connects to the PostgreSQL database at url.
 func OpenPostgres(ctx context.Context, url string) (Database[pgx.Tx], error) {
 	pool, err := pgxpool.New(ctx, url)
 	if err != nil {

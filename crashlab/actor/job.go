@@ -31,26 +31,27 @@ const (
 	// Limit is how long a process may run.
 	Limit = time.Minute
 
-	// lease is how long the messages of a killed process stay with it.
-	lease = 100 * time.Millisecond
-	poll  = 5 * time.Millisecond
+	// leaseDuration is how long the messages that a killed process has claimed are unavailable to its successor.
+	leaseDuration = 100 * time.Millisecond
+	pollInterval  = 5 * time.Millisecond
 )
 
-// Order is the message of an order.
+// Order is the message that the producer publishes about an order.
 var Order = delivery.Message{Topic: "/waku/2/rs/0/0", ContentTopic: "/shop/1/order/json", Payload: []byte(`{"order":"order-demo"}`)}
 
-// Job is what a process is to do, as JSON its only argument.
+// Job says what a process is to do. The process gets it as JSON in its only argument.
 type Job struct {
 	crashlab.Combination
-	Role     string
-	Number   int     // of the order: many may share a PostgreSQL database
-	Database string  // file of an SQLite database, or URL of a PostgreSQL database
-	Journal  Journal // file
-	Early    bool    // acknowledge a message when the inbox has accepted it, and not when it is completed
-	Sync     bool    // relay nodes compare their archives, and an outbox waits until that shows a message
+	Role     string // Producer, Dispatcher or Consumer
+	Number   int    // identifies the order, because many orders may share a PostgreSQL database
+	Database string // file of an SQLite database, or URL of a PostgreSQL database
+	Journal  Journal
+	Early    bool // acknowledge a message when the inbox has accepted it, and not when it is completed
+	Sync     bool // the relay nodes run store sync, and an outbox waits until the consumer has archived its message
 }
 
-// Main is a program's main function. It ends the process.
+// Main is the main function of an actor program. It reads the Job from the command line, opens the job's database
+// and calls onSQLite or onPostgres. On an error it exits with status 1.
 func Main(onSQLite func(context.Context, Job, Database[*sql.Tx]) error, onPostgres func(context.Context, Job, Database[pgx.Tx]) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Limit)
 	defer cancel()
@@ -80,7 +81,7 @@ func run[Tx any](ctx context.Context, job Job, open func(context.Context, string
 
 // NewDelivery returns the outbox of a producer or the inbox of a consumer.
 func NewDelivery[Tx any](ctx context.Context, job Job, db Database[Tx]) (*delivery.Delivery[Tx], error) {
-	o := delivery.Options{Consumer: Name(job.Role, job.Number), Lease: lease, Poll: poll, Backoff: poll, Workers: 1, Keep: -1}
+	o := delivery.Options{Consumer: Name(job.Role, job.Number), Lease: leaseDuration, Poll: pollInterval, Backoff: pollInterval, Workers: 1, Keep: -1}
 	o.FireAndForget = !job.Sync
 	d, err := delivery.New(db, o)
 	if err != nil {
@@ -89,7 +90,7 @@ func NewDelivery[Tx any](ctx context.Context, job Job, db Database[Tx]) (*delive
 	return d, d.Migrate(ctx)
 }
 
-// Name returns the name of an application in package delivery. A producer and its dispatcher are one application.
+// Name returns the delivery.Options.Consumer of a role for one order. A producer and its dispatcher share a name.
 func Name(role string, number int) string {
 	if role == Consumer {
 		return fmt.Sprintf("invoices-%d", number)
@@ -97,14 +98,14 @@ func Name(role string, number int) string {
 	return fmt.Sprintf("orders-%d", number)
 }
 
-// Until returns when done returns true or an error, or ctx ends.
+// Until polls done until it returns true or an error, or until ctx ends.
 func Until(ctx context.Context, done func() (bool, error)) error {
 	for {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
 		select {
-		case <-time.After(poll):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -156,12 +157,12 @@ func Produce[Tx any](ctx context.Context, job Job, db Database[Tx], publish deli
 	return err
 }
 
-// Call asks the external provider for the effect.
+// Call simulates a call of the external provider with an idempotency key, by recording the call in the journal.
 func (j Job) Call(key string) error {
 	return j.Journal.Add(Event{Actor: j.Role, What: Called, Key: key})
 }
 
-// Handle gives d the effect of an order: a row in the database, or a call of the provider
+// Handle registers the effect of an order with d. The effect is a row in the database, or a call of the provider
 // outside of the transaction.
 func Handle[Tx any](job Job, db Database[Tx], d *delivery.Delivery[Tx]) {
 	if job.Effect == crashlab.Database {

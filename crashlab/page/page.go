@@ -17,15 +17,16 @@ var style string
 var script string
 
 //go:embed page.html.tmpl
-var text string
+var templateText string
 
-var tmpl = template.Must(template.New("page").Parse(text))
+var tmpl = template.Must(template.New("page").Parse(templateText))
 
-// policy allows the page's own script and style sheet and nothing else: no request, no
+// policy is the Content-Security-Policy. It allows the page's own script and style sheet, but no request, no
 // form, and no HTML made of strings.
 var policy = "default-src 'none'; script-src " + hash(script) + "; style-src " + hash(style) +
 	"; img-src data:; base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
+// hash returns the source expression with which a Content-Security-Policy allows the inline script or style text.
 func hash(text string) string {
 	sum := sha256.Sum256([]byte(text)) //msgpath:uncounted names a script of the page
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
@@ -53,7 +54,7 @@ func Handler(html []byte) http.Handler {
 		h.Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("X-Content-Type-Options", "nosniff")
-		_, _ = w.Write(html) // the reader has gone
+		_, _ = w.Write(html) // fails only if the client has gone
 	})
 	return mux
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 )
 
-// Proofs returns the reports that this repository keeps.
+// Proofs returns the reports of package proof that are recorded in docs/benchmarks.
 func Proofs() ([]crashlab.Report, error) {
 	const file = "docs/benchmarks/crashlab-%s.json"
 	return crashlab.ReadReports(msgpath.Proofs, fmt.Sprintf(file, "sqlite"), fmt.Sprintf(file, "postgres"), fmt.Sprintf(file, "gossipsub"))
 }
 
-// sentence says what a report has found.
-func sentence(r crashlab.Report) string {
+// summarizeReport returns one line with the totals of r.
+func summarizeReport(r crashlab.Report) string {
 	where := r.Database
 	if r.Transport == "gossipsub" {
 		where += " between two relay nodes"
@@ -25,9 +25,9 @@ func sentence(r crashlab.Report) string {
 		where, combinations, kills, len(r.Mismatches()), r.Date.Format(time.DateOnly), r.Commit)
 }
 
-// badges returns a sentence for each combination that was proved: what its last proof has shown.
+// badges returns the badge text of each combination that was proved. The text describes the latest proof.
 func badges(reports []crashlab.Report) map[crashlab.Combination]string {
-	all := make(map[crashlab.Combination]string)
+	badgeOf := make(map[crashlab.Combination]string)
 	latest := make(map[crashlab.Combination]time.Time)
 	for _, r := range reports {
 		for _, o := range r.Orders {
@@ -42,8 +42,8 @@ func badges(reports []crashlab.Report) map[crashlab.Combination]string {
 			case 1:
 				kills = " by a kill"
 			}
-			all[o.Combination] = fmt.Sprintf("Proved%s on %s with %.7s", kills, r.Date.Format(time.DateOnly), r.Commit)
+			badgeOf[o.Combination] = fmt.Sprintf("Proved%s on %s with %.7s", kills, r.Date.Format(time.DateOnly), r.Commit)
 		}
 	}
-	return all
+	return badgeOf
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 )
 
-// view is what the template shows: the first example, and the data for all others.
+// view is the template's input: what the page shows for crashlab.Example, and the data of all runs for the script.
 type view struct {
 	Style                      template.CSS
 	Script                     template.JS
@@ -16,22 +16,22 @@ type view struct {
 	Groups                     []group
 	ProducerDies, ConsumerDies []option
 	Examples                   []example
-	First                      panel
-	Lens                       square
-	Map                        []design
+	First                      panel  // the panel of crashlab.Example
+	Lens                       square // the enlarged square of the example's design
+	Map                        []mapRow
 	Designs                    int      // number of squares on the map
-	Holding                    int      // designs that survive every crash
+	Holding                    int      // number of designs that survive every crash
 	Extra                      int      // extra deliveries of the example
 	Blank                      row      // empty row, which the script copies
-	Proofs                     []string // what killed processes have shown
+	Proofs                     []string // a summary of each recorded proof
 	Data                       data
 }
 
-// panel is everything about one combination.
+// panel is what the page shows about one combination.
 type panel struct {
 	Answer  answer
 	Why     string
-	Design  string // whether the design survives other crashes too
+	Design  string // a sentence on whether the design survives other crashes too
 	Badge   string
 	Proved  bool // killed processes confirm the model
 	Figures []figure
@@ -59,34 +59,36 @@ func newAnswer(r crashlab.Result) answer {
 	return a
 }
 
-// square shows a design on the map: a place for each pair of crashes.
+// square shows one design on the map, with a place for each pair of crashes. A design is a combination without
+// its crashes and extra deliveries.
 type square struct {
 	Name     string // producer, consumer and effect
 	Consumer string
-	Holds    bool
-	Places   [4][4]place // by how the producer dies, then the consumer
+	Holds    bool        // the design survives every crash
+	Places   [4][4]place // indexed by the producer's crash, then the consumer's
 }
 
-// place shows the effects of a run. Run is its number without extra deliveries.
+// place is a cell of a square, and shows a run's number of effects. Run is the index in crashlab.All of the same
+// combination without extra deliveries.
 type place struct {
 	Run, Effects int
 	Class        string
 	Chosen       bool
 }
 
-// design is a row of the map: the squares of all consumers.
-type design struct {
+// mapRow is a row of the map: for one producer and one kind of effect, a square for each consumer.
+type mapRow struct {
 	Producer, Effect string
 	Squares          []square
 }
 
-// data is what the script looks up. Runs are in the order of crashlab.All; each has four
-// figures and then positions in Answers, Words (why, design, badge) and Parts (producer, consumer).
+// data is what the script looks up. Runs is in the order of crashlab.All. Each run lists the values of its four
+// figures, and then indexes into Answers, Words (why, design, badge) and Parts (producer, consumer).
 type data struct {
 	Words   []string
 	Answers []answer
-	Rows    [][]int // positions in Words: Class, Actor, Event, then Class and Text of each lane
-	Parts   [][]int // rows of one side of a run
+	Rows    [][]int // each row as indexes into Words: Class, Actor, Event, then Class and Text of each lane
+	Parts   [][]int // the producer's or the consumer's steps of a run, as indexes into Rows
 	Runs    [][]int
 }
 
@@ -95,52 +97,52 @@ func newView() (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	proved := badges(reports)
+	badgeOf := badges(reports)
 	v := view{Style: template.CSS(style), Script: template.JS(script), Policy: policy, Extra: crashlab.Example.Extra}
 	for _, r := range reports {
-		v.Proofs = append(v.Proofs, sentence(r))
+		v.Proofs = append(v.Proofs, summarizeReport(r))
 	}
-	b := builder{known: make(map[any]int)}
-	number := make(map[crashlab.Combination]int) // position in crashlab.All
-	holds := make(map[crashlab.Combination]bool) // by design: a combination without crashes and extra deliveries
+	b := dataBuilder{indexes: make(map[any]int)}
+	runNumbers := make(map[crashlab.Combination]int) // index in crashlab.All
+	holds := make(map[crashlab.Combination]bool)     // keyed by designOf(c)
 	for i, c := range crashlab.All() {
-		number[c] = i
-		bare := withoutCrashes(c)
-		if _, ok := holds[bare]; !ok {
-			holds[bare] = bare.Holds()
+		runNumbers[c] = i
+		design := designOf(c)
+		if _, ok := holds[design]; !ok {
+			holds[design] = design.Holds()
 		}
 		r := crashlab.Run(c)
-		p := newPanel(r, holds[bare], proved[c])
+		p := newPanel(r, holds[design], badgeOf[c])
 		if c == crashlab.Example {
 			v.First = p
 		}
-		b.run(r, p)
+		b.addRun(r, p)
 	}
 	v.Data = b.data
 	sets := newChoices()
 	producers, consumers := sets[0].Options, sets[1].Options
 	v.Groups = []group{{"How it is built", sets[:4]}, {"What happens to it", sets[4:]}}
 	v.ProducerDies, v.ConsumerDies = sets[4].Options, sets[5].Options
-	v.Examples = newExamples(number)
+	v.Examples = newExamples(runNumbers)
 	for _, producer := range producers {
 		for _, effect := range []struct{ name, value, provider string }{
 			{"database", crashlab.Database, crashlab.NoProvider},
 			{"API with key", crashlab.External, crashlab.Key},
 			{"API, no key", crashlab.External, crashlab.NoKey},
 		} {
-			d := design{Producer: producer.Label, Effect: effect.name}
+			d := mapRow{Producer: producer.Label, Effect: effect.name}
 			for _, consumer := range consumers {
 				c := crashlab.Combination{
-					Producer: producer.value, ProducerCrash: crashlab.NoCrash, Consumer: consumer.value,
+					Producer: producer.modelValue, ProducerCrash: crashlab.NoCrash, Consumer: consumer.modelValue,
 					ConsumerCrash: crashlab.NoCrash, Effect: effect.value, Provider: effect.provider,
 				}
-				s := newSquare(c, number, holds[c])
+				s := newSquare(c, runNumbers, holds[c])
 				s.Consumer = consumer.Label
 				s.Name = fmt.Sprintf("%s, %s, %s", producer.Label, consumer.Label, effect.name)
 				if s.Holds {
 					v.Holding++
 				}
-				if c == withoutCrashes(crashlab.Example) {
+				if c == designOf(crashlab.Example) {
 					v.Lens = s
 				}
 				d.Squares = append(d.Squares, s)
@@ -152,13 +154,14 @@ func newView() (view, error) {
 	return v, nil
 }
 
-func withoutCrashes(c crashlab.Combination) crashlab.Combination {
+// designOf returns c without crashes and extra deliveries.
+func designOf(c crashlab.Combination) crashlab.Combination {
 	c.ProducerCrash, c.ConsumerCrash, c.Extra = crashlab.NoCrash, crashlab.NoCrash, 0
 	return c
 }
 
-func newPanel(r crashlab.Result, holds bool, proved string) panel {
-	p := panel{Answer: newAnswer(r), Why: r.Reason(), Badge: proved, Proved: proved != ""}
+func newPanel(r crashlab.Result, holds bool, badge string) panel {
+	p := panel{Answer: newAnswer(r), Why: r.Reason(), Badge: badge, Proved: badge != ""}
 	if !p.Proved {
 		p.Badge = "Model only"
 	}
@@ -186,65 +189,65 @@ func newPanel(r crashlab.Result, holds bool, proved string) panel {
 	return p
 }
 
-// A builder puts each word, answer, row and side of a run into data once.
-type builder struct {
+// A dataBuilder fills data, and stores each distinct word, answer, row and part only once.
+type dataBuilder struct {
 	data
-	known map[any]int // positions in the lists of data
+	indexes map[any]int // the index of each stored value in its list
 }
 
-// add returns the position in list of the value that key identifies. A new value is made by v
-// and appended.
-func add[T any](b *builder, list *[]T, key any, v func() T) int {
-	at, ok := b.known[key]
+// intern returns the index in list of the value that key identifies. If key is new, intern first appends
+// the result of newValue to list.
+func intern[T any](b *dataBuilder, list *[]T, key any, newValue func() T) int {
+	index, ok := b.indexes[key]
 	if !ok {
-		at = len(*list)
-		b.known[key], *list = at, append(*list, v())
+		index = len(*list)
+		b.indexes[key], *list = index, append(*list, newValue())
 	}
-	return at
+	return index
 }
 
-func (b *builder) word(s string) int {
-	return add(b, &b.Words, s, func() string { return s })
+func (b *dataBuilder) internWord(s string) int {
+	return intern(b, &b.Words, s, func() string { return s })
 }
 
-func (b *builder) row(r row) int {
-	return add(b, &b.Rows, r, func() []int {
-		words := []int{b.word(r.Class), b.word(r.Actor), b.word(r.Event)}
+func (b *dataBuilder) internRow(r row) int {
+	return intern(b, &b.Rows, r, func() []int {
+		words := []int{b.internWord(r.Class), b.internWord(r.Actor), b.internWord(r.Event)}
 		for _, lane := range r.Lanes {
-			words = append(words, b.word(lane.Class), b.word(lane.Text))
+			words = append(words, b.internWord(lane.Class), b.internWord(lane.Text))
 		}
 		return words
 	})
 }
 
-// run appends a run, split into the producer's side and the consumer's.
-func (b *builder) run(r crashlab.Result, p panel) {
+// addRun appends a run, split into the producer's side and the consumer's.
+func (b *dataBuilder) addRun(r crashlab.Result, p panel) {
 	var run []int
 	for _, f := range p.Figures {
 		run = append(run, f.Value)
 	}
-	run = append(run, add(b, &b.Answers, p.Answer, func() answer { return p.Answer }), b.word(p.Why), b.word(p.Design), b.word(p.Badge))
+	run = append(run, intern(b, &b.Answers, p.Answer, func() answer { return p.Answer }), b.internWord(p.Why), b.internWord(p.Design), b.internWord(p.Badge))
 
-	received := slices.IndexFunc(r.Steps, func(s crashlab.State) bool { return s.Kind == crashlab.Receive })
-	if received < 0 {
-		received = len(p.Rows)
+	firstReceive := slices.IndexFunc(r.Steps, func(s crashlab.State) bool { return s.Kind == crashlab.Receive })
+	if firstReceive < 0 {
+		firstReceive = len(p.Rows)
 	}
-	for _, side := range [][]row{p.Rows[:received], p.Rows[received:]} {
+	for _, side := range [][]row{p.Rows[:firstReceive], p.Rows[firstReceive:]} {
 		part := []int{}
 		for _, row := range side {
-			part = append(part, b.row(row))
+			part = append(part, b.internRow(row))
 		}
-		run = append(run, add(b, &b.Parts, fmt.Sprint(part), func() []int { return part }))
+		run = append(run, intern(b, &b.Parts, fmt.Sprint(part), func() []int { return part }))
 	}
 	b.Runs = append(b.Runs, run)
 }
 
-func newSquare(c crashlab.Combination, number map[crashlab.Combination]int, holds bool) square {
+func newSquare(c crashlab.Combination, runNumbers map[crashlab.Combination]int, holds bool) square {
 	s := square{Holds: holds}
 	for i, producer := range crashlab.Selectors[1].Values {
 		for j, consumer := range crashlab.Selectors[3].Values {
 			c.ProducerCrash, c.ConsumerCrash, c.Extra = producer, consumer, 0
-			p := place{Run: number[c]}
+			p := place{Run: runNumbers[c]}
 			c.Extra = crashlab.Example.Extra
 			r := crashlab.Run(c)
 			p.Effects, p.Class, p.Chosen = r.Effects, newAnswer(r).Class, c == crashlab.Example

@@ -5,62 +5,62 @@ import (
 	"github.com/msgpath/msgpath/crashlab/actor"
 )
 
-// order is one order with the deaths of its processes and what the model says of it.
+// order is the plan for one order: which processes run, where they are killed, and the result that the model predicts.
 type order struct {
 	actor.Job
-	lives []life
-	want  crashlab.Result
+	processes []process // the consumer is the last
+	want      crashlab.Result
 }
 
-// life is a process. One that dies is started again.
-type life struct {
-	role string
-	dies string // crash point, "" for a process that ends by itself
+// process is the plan for one role. If it has a crash point, it is killed there and then started again without one.
+type process struct {
+	role       string
+	crashPoint string // "" for a process that ends by itself
 }
 
-// Crash points of the consumers, by Combination.ConsumerCrash.
+// Crash points of the consumers, keyed by Combination.ConsumerCrash.
 var (
-	bareDeaths  = map[string]string{crashlab.BeforeEffect: "consumer.received", crashlab.AfterEffect: "consumer.handled", crashlab.AfterCommit: "consumer.committed"}
-	inboxDeaths = map[string]string{crashlab.BeforeEffect: "delivery.claimed", crashlab.AfterEffect: "delivery.handled", crashlab.AfterCommit: "delivery.completed"}
+	noDedupCrashPoints = map[string]string{crashlab.BeforeEffect: "consumer.received", crashlab.AfterEffect: "consumer.handled", crashlab.AfterCommit: "consumer.committed"}
+	inboxCrashPoints   = map[string]string{crashlab.BeforeEffect: "delivery.claimed", crashlab.AfterEffect: "delivery.handled", crashlab.AfterCommit: "delivery.completed"}
 )
 
-// plan returns the order of a combination.
-func plan(c crashlab.Combination) order {
+// planOrder returns the order that tests combination c.
+func planOrder(c crashlab.Combination) order {
 	o := order{Job: actor.Job{Combination: c}, want: crashlab.Run(c)}
 	if c.Producer == crashlab.Outbox {
 		producer := map[string]string{crashlab.BeforeCommit: "producer.stored"}
 		dispatcher := map[string]string{crashlab.AfterCommit: "delivery.claimed", crashlab.AfterPublish: "delivery.published"}
-		o.lives = []life{{actor.Producer, producer[c.ProducerCrash]}, {actor.Dispatcher, dispatcher[c.ProducerCrash]}}
+		o.processes = []process{{actor.Producer, producer[c.ProducerCrash]}, {actor.Dispatcher, dispatcher[c.ProducerCrash]}}
 	} else {
 		producer := map[string]string{crashlab.BeforeCommit: "producer.stored", crashlab.AfterCommit: "producer.committed", crashlab.AfterPublish: "producer.published"}
-		o.lives = []life{{actor.Producer, producer[c.ProducerCrash]}}
+		o.processes = []process{{actor.Producer, producer[c.ProducerCrash]}}
 	}
-	consumer := life{role: actor.Consumer}
-	if o.want.Publications > 0 { // otherwise there is nothing to die of
-		consumer.dies = bareDeaths[c.ConsumerCrash]
+	consumer := process{role: actor.Consumer}
+	if o.want.Publications > 0 { // without a message the consumer reaches no crash point
+		consumer.crashPoint = noDedupCrashPoints[c.ConsumerCrash]
 		if c.Consumer == crashlab.Inbox {
-			consumer.dies = inboxDeaths[c.ConsumerCrash]
+			consumer.crashPoint = inboxCrashPoints[c.ConsumerCrash]
 		}
 	}
-	o.lives = append(o.lives, consumer)
+	o.processes = append(o.processes, consumer)
 	return o
 }
 
-// orders returns what Prove examines.
-func orders(nodes bool) (all []order) {
+// planOrders returns all orders that Prove runs. The argument is Options.Nodes.
+func planOrders(nodes bool) (all []order) {
 	if !nodes {
-		all = early()
+		all = planEarlyAckOrders()
 	}
 	for _, c := range crashlab.All() {
-		o := plan(c)
+		o := planOrder(c)
 		switch {
 		case nodes && c.Consumer == crashlab.Inbox && c.Extra == 0:
-			if last := &o.lives[len(o.lives)-1]; last.dies == "delivery.claimed" {
-				last.dies = "archive.committed" // the node has the message, and its inbox does not
+			if last := &o.processes[len(o.processes)-1]; last.crashPoint == "delivery.claimed" {
+				last.crashPoint = "archive.committed" // the node has the message, and its inbox does not
 				if c.Producer == crashlab.Outbox && c.ProducerCrash == crashlab.NoCrash {
-					o := plan(c)
-					o.Sync = true // brings back what the archive did not have yet
-					o.lives[len(o.lives)-1].dies = "relay.accepted"
+					o := planOrder(c)
+					o.Sync = true // store sync recovers the message, which the node had not archived yet
+					o.processes[len(o.processes)-1].crashPoint = "relay.accepted"
 					all = append(all, o)
 				}
 			}
@@ -72,24 +72,24 @@ func orders(nodes bool) (all []order) {
 	return all
 }
 
-// early returns orders with an inbox that acknowledges each delivery once it has accepted it. The
-// model knows no such consumer. Its consumer's crash before the effect is another here: it
-// dies before or after the acknowledgement.
-func early() (all []order) {
+// planEarlyAckOrders returns orders whose consumer acknowledges each delivery as soon as the inbox has accepted it.
+// The model has no such consumer, so the expected deliveries are computed here. A crash before the effect gives
+// two orders: the consumer dies after the acknowledgement, or before it, at "delivery.accepted".
+func planEarlyAckOrders() (all []order) {
 	for _, c := range crashlab.All() {
 		if c.Producer != crashlab.Outbox || c.Consumer != crashlab.Inbox || c.Effect != crashlab.Database || c.Extra > 1 {
 			continue
 		}
-		deaths := []string{inboxDeaths[c.ConsumerCrash]}
+		crashPoints := []string{inboxCrashPoints[c.ConsumerCrash]}
 		if c.ConsumerCrash == crashlab.BeforeEffect {
-			deaths = append(deaths, "delivery.accepted")
+			crashPoints = append(crashPoints, "delivery.accepted")
 		}
-		for _, dies := range deaths {
-			o := plan(c)
+		for _, crashPoint := range crashPoints {
+			o := planOrder(c)
 			o.Early = true
-			o.lives[len(o.lives)-1].dies = dies
+			o.processes[len(o.processes)-1].crashPoint = crashPoint
 			o.want.Deliveries = o.want.Publications + c.Extra
-			if dies == "delivery.accepted" {
+			if crashPoint == "delivery.accepted" {
 				o.want.Deliveries++
 			}
 			all = append(all, o)

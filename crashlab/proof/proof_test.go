@@ -66,13 +66,13 @@ func every(t *testing.T, n int, all []order) (some []order) {
 // TestProve proves a few orders, and shows that the proof can fail and can be interrupted.
 func TestProve(t *testing.T) {
 	p := prepare(t, Options{})
-	for _, o := range prove(t, p, every(t, 29, orders(false))) {
+	for _, o := range prove(t, p, every(t, 29, planOrders(false))) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 
-	doubled, unreached := plan(crashlab.Example), plan(crashlab.Example)
+	doubled, unreached := planOrder(crashlab.Example), planOrder(crashlab.Example)
 	doubled.want.Effects = 2
-	unreached.lives[0].dies = "delivery.nowhere"
+	unreached.processes[0].crashPoint = "delivery.nowhere"
 	wrong := prove(t, p, []order{doubled, unreached})
 	for i, want := range []string{
 		"the databases are not as the model says\npublications 2, deliveries 4, effects 1\n\n 1. producer    commits the order\n",
@@ -85,7 +85,7 @@ func TestProve(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	p.Progress = func(int, int) { cancel() }
-	if r, err := p.prove(ctx, orders(false)); !errors.Is(err, context.Canceled) || len(r.Mismatches()) > 0 {
+	if r, err := p.prove(ctx, planOrders(false)); !errors.Is(err, context.Canceled) || len(r.Mismatches()) > 0 {
 		t.Errorf("after an interrupt: %v, %v", err, r.Mismatches())
 	}
 	left, err := os.ReadDir(p.dir)
@@ -97,7 +97,7 @@ func TestProve(t *testing.T) {
 func TestProvePostgres(t *testing.T) {
 	testutil.Slow(t)
 	p := prepare(t, Options{Postgres: postgrestest.Database(t)})
-	for _, o := range prove(t, p, []order{plan(crashlab.Example), early()[5]}) {
+	for _, o := range prove(t, p, []order{planOrder(crashlab.Example), planEarlyAckOrders()[5]}) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 }
@@ -105,7 +105,7 @@ func TestProvePostgres(t *testing.T) {
 func TestProveNodes(t *testing.T) {
 	testutil.Slow(t)
 	p := prepare(t, Options{Nodes: true})
-	for _, o := range prove(t, p, every(t, 7, orders(true))) {
+	for _, o := range prove(t, p, every(t, 7, planOrders(true))) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 }
@@ -113,14 +113,14 @@ func TestProveNodes(t *testing.T) {
 // TestOrders: the proof covers what it should.
 func TestOrders(t *testing.T) {
 	for _, nodes := range []bool{false, true} {
-		all, kills, late := orders(nodes), 0, 0
+		all, kills, late := planOrders(nodes), 0, 0
 		for _, o := range all {
 			if o.Early {
 				continue
 			}
 			late++
-			for _, l := range o.lives {
-				if l.dies != "" {
+			for _, l := range o.processes {
+				if l.crashPoint != "" {
 					kills++
 				}
 			}

@@ -26,13 +26,16 @@ import (
 	"github.com/msgpath/msgpath/internal/selfbuild"
 )
 
-// Options say what is proved.
+// Options configure Prove.
 type Options struct {
-	Source   string                // checkout of msgpath; "": the current directory if it is one, else the running binary's source
-	Postgres string                // URL of an empty PostgreSQL database; "": SQLite files, two for each order
+	// Source is a checkout of msgpath. If it is "", Prove uses the current directory if that is a checkout, and
+	// otherwise the source of the running binary.
+	Source string
+
+	Postgres string                // URL of an empty PostgreSQL database; "" means two SQLite files for each order
 	Nodes    bool                  // messages travel between two relay nodes, and not in a file
-	Progress func(done, total int) // called after each order; nil: not called
-	Log      io.Writer             // told which source is compiled; nil: silent
+	Progress func(done, total int) // if not nil, is called after each order
+	Log      io.Writer             // if not nil, gets a line that says which source is compiled
 }
 
 // source returns what the processes are compiled from.
@@ -54,15 +57,15 @@ func (o Options) source() (selfbuild.Source, error) {
 // prover runs orders.
 type prover struct {
 	Options
-	dir      string
-	program  string
-	commit   string // of program
-	template []byte // SQLite database with all tables
+	dir        string // temporary directory
+	program    string // path of the compiled actor program
+	commit     string // the commit that program was built from
+	templateDB []byte // an SQLite database with all tables, copied for each order
 }
 
-// Prove runs the processes of each combination that a consumer without any memory may have, or one
-// with an inbox, and then of some orders that are acknowledged early. Between nodes it does so with an
-// inbox and without extra deliveries. A mismatch is no error.
+// Prove runs an order for each combination whose consumer is crashlab.NoDedup or crashlab.Inbox, and some orders
+// that are acknowledged early. With o.Nodes it runs only the combinations with an inbox and without extra
+// deliveries. An order that differs from the model is recorded in the report, and is not an error.
 func Prove(ctx context.Context, o Options) (r crashlab.Report, err error) {
 	if runtime.GOOS == "windows" {
 		return r, errors.New("proof: the crash proof needs SIGKILL and is not supported on Windows: run it on Linux, macOS or WSL")
@@ -72,7 +75,7 @@ func Prove(ctx context.Context, o Options) (r crashlab.Report, err error) {
 	if err := p.prepare(ctx); err != nil {
 		return r, fmt.Errorf("proof: %w", err)
 	}
-	return p.prove(ctx, orders(o.Nodes))
+	return p.prove(ctx, planOrders(o.Nodes))
 }
 
 // prepare compiles the program and makes the tables.
@@ -98,13 +101,13 @@ func (p *prover) prepare(ctx context.Context) (err error) {
 	p.commit = source.Revision(ctx)
 
 	if p.Postgres != "" {
-		return create(ctx, p.Postgres, actor.OpenPostgres)
+		return createTables(ctx, p.Postgres, actor.OpenPostgres)
 	}
 	file := filepath.Join(p.dir, "template.db")
-	if err := create(ctx, file, actor.OpenSQLite); err != nil {
+	if err := createTables(ctx, file, actor.OpenSQLite); err != nil {
 		return err
 	}
-	p.template, err = os.ReadFile(file)
+	p.templateDB, err = os.ReadFile(file)
 	return err
 }
 
@@ -122,8 +125,8 @@ func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, er
 		r.Transport = "gossipsub"
 	}
 	var running errgroup.Group
-	running.SetLimit(2 * runtime.NumCPU()) // most wait for a lease or for the disk
-	var reporting sync.Mutex
+	running.SetLimit(2 * runtime.NumCPU()) // most orders wait for a lease or for the disk
+	var progressMu sync.Mutex
 	finished := 0
 	for i, o := range orders {
 		running.Go(func() error {
@@ -131,9 +134,9 @@ func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, er
 				return nil
 			}
 			o.Number = i
-			r.Orders[i] = p.run(ctx, o)
-			reporting.Lock()
-			defer reporting.Unlock()
+			r.Orders[i] = p.runOrder(ctx, o)
+			progressMu.Lock()
+			defer progressMu.Unlock()
 			if finished++; p.Progress != nil {
 				p.Progress(finished, len(orders))
 			}
@@ -145,7 +148,7 @@ func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, er
 	return r, ctx.Err()
 }
 
-func create[Tx any](ctx context.Context, database string, open func(context.Context, string) (actor.Database[Tx], error)) error {
+func createTables[Tx any](ctx context.Context, database string, open func(context.Context, string) (actor.Database[Tx], error)) error {
 	db, err := open(ctx, database)
 	if err != nil {
 		return err
@@ -153,21 +156,21 @@ func create[Tx any](ctx context.Context, database string, open func(context.Cont
 	return errors.Join(db.Create(ctx), db.Close())
 }
 
-// side is what became of the processes of one side.
-type side struct {
-	started int
-	killed  []string
-	err     error // of a process that did not end as planned, and was the last
+// sideResult is the outcome of the processes of one side, the producer's or the consumer's.
+type sideResult struct {
+	started int      // number of processes
+	killed  []string // crash points at which processes were killed
+	err     error    // set if a process did not end as planned; the side then starts no more
 }
 
-// run runs the processes of one order and returns what came of it.
-func (p *prover) run(ctx context.Context, o order) crashlab.Order {
+// runOrder runs the processes of one order and compares the outcome with the model.
+func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
 	result := crashlab.Order{Combination: o.Combination, Acknowledges: crashlab.Completed, Killed: []string{}}
 	if o.Early {
 		result.Acknowledges = crashlab.Accepted
 	}
 	dir := filepath.Join(p.dir, fmt.Sprint(o.Number))
-	databases, err := p.databases(dir)
+	databases, err := p.prepareDatabases(dir)
 	defer os.RemoveAll(dir)
 	if err != nil {
 		result.Mismatch = err.Error()
@@ -175,45 +178,45 @@ func (p *prover) run(ctx context.Context, o order) crashlab.Order {
 	}
 	o.Journal = actor.Journal(filepath.Join(dir, "journal"))
 
-	// 1. The processes. Two nodes run at the same time.
-	live := func(lives []life) (s side) {
+	// 1. Run the processes. With relay nodes both sides run at the same time; otherwise the producer's side is first.
+	runSide := func(processes []process) (s sideResult) {
 		job := o.Job
-		for _, l := range lives {
-			job.Role, job.Database = l.role, databases[l.role]
-			for _, dies := range slices.Compact([]string{l.dies, ""}) { // after a death comes another process
+		for _, proc := range processes {
+			job.Role, job.Database = proc.role, databases[proc.role]
+			for _, crashPoint := range slices.Compact([]string{proc.crashPoint, ""}) { // restart a killed process
 				s.started++
-				if s.err = p.start(ctx, job, dies); s.err != nil {
+				if s.err = p.runProcess(ctx, job, crashPoint); s.err != nil {
 					return s
 				}
-				if dies != "" {
-					s.killed = append(s.killed, dies)
+				if crashPoint != "" {
+					s.killed = append(s.killed, crashPoint)
 				}
 			}
 		}
 		return s
 	}
-	var producing, consuming side
-	var both sync.WaitGroup
-	last := len(o.lives) - 1
+	var producing, consuming sideResult
+	var consumerDone sync.WaitGroup
+	last := len(o.processes) - 1
 	if p.Nodes {
-		both.Go(func() { consuming = live(o.lives[last:]) })
+		consumerDone.Go(func() { consuming = runSide(o.processes[last:]) })
 	}
-	producing = live(o.lives[:last])
-	rests := o.Journal.Add(actor.Event{Actor: actor.Producer, What: actor.Rests})
+	producing = runSide(o.processes[:last])
+	journalErr := o.Journal.Add(actor.Event{Actor: actor.Producer, What: actor.Rests})
 	if !p.Nodes {
-		consuming = live(o.lives[last:])
+		consuming = runSide(o.processes[last:])
 	}
-	both.Wait()
+	consumerDone.Wait()
 	result.Processes = producing.started + consuming.started
 	result.Killed = slices.Concat(result.Killed, producing.killed, consuming.killed)
 
-	// 2. What they have left, beside the model.
+	// 2. Compare the journal and the databases with the model.
 	got := crashlab.State{Combination: o.Combination}
 	events, err := o.Journal.Events()
 	if p.Postgres != "" {
-		err = errors.Join(err, count(ctx, o, &got, events, databases, actor.OpenPostgres))
+		err = errors.Join(err, readState(ctx, o, &got, events, databases, actor.OpenPostgres))
 	} else {
-		err = errors.Join(err, count(ctx, o, &got, events, databases, actor.OpenSQLite))
+		err = errors.Join(err, readState(ctx, o, &got, events, databases, actor.OpenSQLite))
 	}
 	result.Publications, result.Deliveries, result.Effects, result.Verdict = got.Publications, got.Deliveries, got.Effects, got.Verdict()
 	want := crashlab.State{
@@ -221,9 +224,9 @@ func (p *prover) run(ctx context.Context, o order) crashlab.Order {
 		Publications: o.want.Publications, Deliveries: o.want.Deliveries, Effects: o.want.Effects,
 	}
 	if p.Nodes {
-		want.Deliveries = got.Deliveries // gossipsub acknowledges nothing, and so repeats nothing
+		want.Deliveries = got.Deliveries // not compared: gossipsub has no acknowledgements, so it does not redeliver
 	}
-	err = errors.Join(producing.err, rests, consuming.err, err)
+	err = errors.Join(producing.err, journalErr, consuming.err, err)
 	if err == nil && got != want {
 		err = errors.New("the databases are not as the model says")
 	}
@@ -234,51 +237,52 @@ func (p *prover) run(ctx context.Context, o order) crashlab.Order {
 	return result
 }
 
-// databases returns the database of each role, and makes those of an order in dir.
-func (p *prover) databases(dir string) (map[string]string, error) {
+// prepareDatabases creates dir, and in it the SQLite files of one order unless p uses PostgreSQL. It returns the
+// database of each role.
+func (p *prover) prepareDatabases(dir string) (map[string]string, error) {
 	all := map[string]string{actor.Producer: p.Postgres, actor.Dispatcher: p.Postgres, actor.Consumer: p.Postgres}
 	if err := os.Mkdir(dir, 0o700); err != nil || p.Postgres != "" {
 		return all, err
 	}
 	producer, consumer := filepath.Join(dir, "producer.db"), filepath.Join(dir, "consumer.db")
 	all[actor.Producer], all[actor.Dispatcher], all[actor.Consumer] = producer, producer, consumer
-	return all, errors.Join(os.WriteFile(producer, p.template, 0o600), os.WriteFile(consumer, p.template, 0o600))
+	return all, errors.Join(os.WriteFile(producer, p.templateDB, 0o600), os.WriteFile(consumer, p.templateDB, 0o600))
 }
 
-// start runs one process to its end, which is at the point dies unless that is "".
-func (p *prover) start(ctx context.Context, job actor.Job, dies string) error {
+// runProcess runs one process and waits for it. Unless crashPoint is "", the process must be killed there.
+func (p *prover) runProcess(ctx context.Context, job actor.Job, crashPoint string) error {
 	text, err := json.Marshal(job)
 	if err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, actor.Limit)
+	processCtx, cancel := context.WithTimeout(ctx, actor.Limit)
 	defer cancel()
-	cmd := exec.CommandContext(limited, p.program, string(text))
+	cmd := exec.CommandContext(processCtx, p.program, string(text))
 	procgroup.Isolate(cmd) // Ctrl-C reaches this process alone, which then kills the others
-	if dies != "" {
-		cmd.Env = append(os.Environ(), crashpoint.Variable+"="+dies+":1")
+	if crashPoint != "" {
+		cmd.Env = append(os.Environ(), crashpoint.Variable+"="+crashPoint+":1")
 	}
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	err = cmd.Run()
-	if limited.Err() != nil {
-		return fmt.Errorf("%s was still at work: %w", job.Role, limited.Err())
+	if processCtx.Err() != nil {
+		return fmt.Errorf("%s was still at work: %w", job.Role, processCtx.Err())
 	}
 	killed := cmd.ProcessState != nil && cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
 	switch {
-	case dies != "" && killed:
-		return job.Journal.Add(actor.Event{Actor: job.Role, What: "is killed at " + dies})
-	case dies != "":
-		return fmt.Errorf("%s did not come to %s: %w\n%s", job.Role, dies, err, stderr.String())
+	case crashPoint != "" && killed:
+		return job.Journal.Add(actor.Event{Actor: job.Role, What: "is killed at " + crashPoint})
+	case crashPoint != "":
+		return fmt.Errorf("%s did not come to %s: %w\n%s", job.Role, crashPoint, err, stderr.String())
 	case err != nil:
 		return fmt.Errorf("%s: %w\n%s", job.Role, err, stderr.String())
 	}
 	return nil
 }
 
-// count adds to s what the journal and the databases have of an order.
-func count[Tx any](ctx context.Context, o order, s *crashlab.State, events []actor.Event, databases map[string]string, open func(context.Context, string) (actor.Database[Tx], error)) error {
-	keys := make(map[string]bool)
+// readState adds to s what the journal's events and the databases say about order o.
+func readState[Tx any](ctx context.Context, o order, s *crashlab.State, events []actor.Event, databases map[string]string, open func(context.Context, string) (actor.Database[Tx], error)) error {
+	seenKeys := make(map[string]bool)
 	for _, e := range events {
 		switch e.What {
 		case actor.Published:
@@ -286,10 +290,10 @@ func count[Tx any](ctx context.Context, o order, s *crashlab.State, events []act
 		case actor.Delivered:
 			s.Deliveries++
 		case actor.Called:
-			if keys[e.Key] && o.Provider == crashlab.Key {
-				continue // the provider knows the call
+			if seenKeys[e.Key] && o.Provider == crashlab.Key {
+				continue // the provider ignores a call whose key it has seen
 			}
-			keys[e.Key] = true
+			seenKeys[e.Key] = true
 			s.Effects++
 		}
 	}

@@ -1,5 +1,5 @@
-// Command files is a process of the crash lab's proof in which the journal is the broker: it has
-// each published message, and those that were acknowledged. Package proof starts it.
+// Command files is a process of the crash lab's proof. The journal, a file, serves as the broker: it records
+// each published message and each acknowledgement. Package proof starts the command.
 package main
 
 import (
@@ -23,31 +23,31 @@ func main() { actor.Main(run[*sql.Tx], run[pgx.Tx]) }
 func run[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
 	switch job.Role {
 	case actor.Producer:
-		return actor.Produce(ctx, job, db, publish(job))
+		return actor.Produce(ctx, job, db, journalPublisher(job))
 	case actor.Dispatcher:
 		d, err := actor.NewDelivery(ctx, job, db)
 		if err != nil {
 			return err
 		}
-		return rest(ctx, d, publish(job))
+		return runUntilIdle(ctx, d, journalPublisher(job))
 	case actor.Consumer:
 		if job.Consumer == crashlab.NoDedup {
-			return consumeAll(ctx, job, db)
+			return consumeWithoutDedup(ctx, job, db)
 		}
-		return consumeOnce(ctx, job, db)
+		return consumeWithInbox(ctx, job, db)
 	default:
 		return fmt.Errorf("unknown role")
 	}
 }
 
-func publish(job actor.Job) delivery.Publisher {
+func journalPublisher(job actor.Job) delivery.Publisher {
 	return func(_ context.Context, _ string, data []byte) error {
 		return job.Journal.Add(actor.Event{Actor: job.Role, What: actor.Published, Data: data})
 	}
 }
 
-// consumeAll runs the effect of each delivery, without package delivery.
-func consumeAll[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
+// consumeWithoutDedup runs the effect for every delivery, repeated or not. It does not use package delivery.
+func consumeWithoutDedup[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
 	return receive(job, func(env *message.Envelope) error {
 		hash, err := env.Hash(counters.Site{})
 		if err != nil {
@@ -71,8 +71,8 @@ func consumeAll[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx
 	})
 }
 
-// consumeOnce gives each delivery to the inbox.
-func consumeOnce[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
+// consumeWithInbox passes each delivery to the inbox of package delivery, which drops repeats.
+func consumeWithInbox[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
 	d, err := actor.NewDelivery(ctx, job, db)
 	if err != nil {
 		return err
@@ -83,26 +83,26 @@ func consumeOnce[Tx any](ctx context.Context, job actor.Job, db actor.Database[T
 		if err != nil || job.Early || receipts[0].State != delivery.StatePending {
 			return err
 		}
-		return rest(ctx, d, nil) // once: all deliveries are of one message
+		return runUntilIdle(ctx, d, nil) // reached at most once, because all deliveries are of the same message
 	}); err != nil || !job.Early {
 		return err
 	}
-	return rest(ctx, d, nil)
+	return runUntilIdle(ctx, d, nil)
 }
 
-// rest runs d until it has no work left.
-func rest[Tx any](ctx context.Context, d *delivery.Delivery[Tx], publish delivery.Publisher) error {
-	running, stop := context.WithCancel(ctx)
+// runUntilIdle runs d until it has no work left.
+func runUntilIdle[Tx any](ctx context.Context, d *delivery.Delivery[Tx], publish delivery.Publisher) error {
+	runCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- d.Run(running, publish) }()
+	go func() { done <- d.Run(runCtx, publish) }()
 	err := actor.Until(ctx, func() (bool, error) { return actor.AtRest(ctx, d) })
 	stop()
 	return errors.Join(err, <-done)
 }
 
-// receive calls handle with each delivery that was not acknowledged, and acknowledges it. The
-// first message is delivered again as often as the job says.
+// receive calls handle with each delivery that was not acknowledged, and then acknowledges the delivery. The
+// first published message is delivered job.Extra more times.
 func receive(job actor.Job, handle func(*message.Envelope) error) error {
 	for {
 		events, err := job.Journal.Events()
