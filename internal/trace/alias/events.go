@@ -9,16 +9,17 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
-// An event is a report of package fence, whose function report describes the format.
+// An event is one line that package fence has written from inside a test binary; see its function report for the
+// format. Most events are about a loan, a watched copy of some bytes that ends when the bytes stop being valid.
 type event struct {
 	kind       eventKind
 	loan       evidence.Loan
-	ending     evidence.Ending // "" while the loan lasts
+	ending     evidence.Ending // why the loan has ended, or "" while it lasts
 	copyNumber int             // number of the removed copy, or 0
 	isInput    bool            // a test has passed the bytes to the code under test
 	isReturn   bool            // the use is a return of the bytes, not an access
 
-	made, ended, used stack // where the loan was made, ended and was used
+	made, ended, used stack // where the loan was made, where it ended, and where it was used
 }
 
 type eventKind string

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// maxImporters bounds the cost of a change to a package that a whole module uses.
+// maxImporters limits how many importers are tested, because every package of a module may import the changed one.
 const maxImporters = 3
 
 // examineImporters runs the tests of unchanged packages that import one of the undertestedPackages, until there is
@@ -27,7 +27,7 @@ func (x *Examination) examineImporters(ctx context.Context) error {
 
 // nextImporter returns an unchanged importer of one of the undertestedPackages that is not in tried, or "".
 func (x *Examination) nextImporter(tried []string) string {
-	for _, undertested := range x.packages() {
+	for _, undertested := range x.undertestedPackages() {
 		for _, p := range x.change.Head.Importers(undertested) {
 			if x.change.Package(p.ImportPath) == nil && !slices.Contains(tried, p.ImportPath) {
 				return p.ImportPath
@@ -37,18 +37,18 @@ func (x *Examination) nextImporter(tried []string) string {
 	return ""
 }
 
-// undertestedPackages returns the packages with a removed copy whose bytes no test has used, and then the packages
-// that have changed functions and no tests.
-func (x *Examination) packages() (gaps []string) {
+// undertestedPackages returns the packages in which the change has removed a copy whose bytes no test has used, and
+// then the packages that have changed functions and no tests.
+func (x *Examination) undertestedPackages() (packages []string) {
 	for _, c := range x.copies {
 		if c.isLocated() && !c.isUsed && !c.breaksBuild {
-			gaps = append(gaps, c.Function.Package.ImportPath)
+			packages = append(packages, c.Function.Package.ImportPath)
 		}
 	}
 	for _, f := range x.changedFunctions {
-		if pkg := f.Package.ImportPath; slices.Contains(x.untestedPackages, pkg) && !slices.Contains(gaps, pkg) {
-			gaps = append(gaps, pkg)
+		if pkg := f.Package.ImportPath; slices.Contains(x.untestedPackages, pkg) && !slices.Contains(packages, pkg) {
+			packages = append(packages, pkg)
 		}
 	}
-	return gaps
+	return packages
 }

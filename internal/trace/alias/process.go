@@ -14,11 +14,12 @@ import (
 	"github.com/msgpath/msgpath/internal/lists"
 )
 
-// A job is some tests, or some benchmarks, to run under the check.
+// A job is some tests, or some benchmarks, to run under the check. In such a run, package fence watches bytes by
+// giving the program loans: copies on pages of their own. A process has room for a limited number of loans.
 type job struct {
 	names               []string
 	isBenchmarks        bool
-	skipsUnchangedLoans bool     // the arguments of unchanged methods are not lent
+	skipsUnchangedLoans bool     // unchanged methods such as Write get their arguments as they are, not as loans
 	env                 []string // additional environment variables
 }
 
@@ -33,8 +34,8 @@ type process struct {
 	timedOut bool
 	crash    string // the first lines of the crash, if the process ended early without timing out
 
-	isFull      bool          // the room for loans ran out
-	casesAtFull []gotree.Case // the cases as they stood then
+	isFull        bool          // the room for loans ran out
+	casesWhenFull []gotree.Case // the cases, with their statuses, at the moment when the room ran out
 }
 
 // fullMark is what package fence prints when the room for loans runs out.
@@ -62,7 +63,7 @@ func (b *build) runProcess(ctx context.Context, j job, limit time.Duration) (pro
 	case j.isBenchmarks && len(j.names) > 0:
 		r.Benchtime, r.Benchmarks = "10x", j.names
 	case len(others) < len(patternFor(j.names)):
-		// -run=. with -skip is closer to a plain go test, because some tests run only if -run names them.
+		// Prefer -run=. with -skip, which is closer to a plain go test: some tests run only if -run names them.
 		r.Tests, r.Skip = ".", others
 	default:
 		r.Tests = patternFor(j.names)
@@ -79,7 +80,7 @@ func (b *build) runProcess(ctx context.Context, j job, limit time.Duration) (pro
 
 	p := process{job: j, cases: result.Cases, latestCase: result.Latest, took: time.Since(began)}
 	p.reports = string(text[:bytes.LastIndexByte(text, '\n')+1]) // a killed process may have left half a line
-	p.casesAtFull, p.isFull = result.CasesAt(fullMark)
+	p.casesWhenFull, p.isFull = result.CasesAt(fullMark)
 	// When its table of call stacks is full, package fence reports eventFull but does not print fullMark.
 	p.isFull = p.isFull || strings.Contains(p.reports, "\n"+string(eventFull)+"\t")
 	switch {
@@ -98,8 +99,8 @@ func patternFor(names []string) string { return "^(" + strings.Join(names, "|") 
 
 var crashStart = regexp.MustCompile(`(?m)(panic|fatal error): |^SIG[A-Z]+: `)
 
-// crashIn returns the first lines of the crash with which output ends. If the process has merely
-// exited, it returns the last lines of output and state, such as "exit status 1".
+// crashIn returns the first lines of the crash with which output ends. If output shows no crash, it returns the last
+// lines of output followed by state, which says how the process ended, such as "exit status 1".
 func crashIn(output, state string) string {
 	const maxLines = 16 // enough for the frame that made a test panic
 	lines := strings.Split(strings.TrimSpace(output), "\n")
@@ -130,7 +131,7 @@ func namesWith(cases []gotree.Case, statuses ...gotree.Status) (names []string) 
 	return names
 }
 
-// culprit returns the case that is assumed to have caused the process's crash, or "".
+// culprit returns the test or benchmark that is assumed to have caused the process's crash, or "".
 func (p process) culprit() string {
 	running := p.running()
 	switch {
@@ -149,9 +150,9 @@ func (p process) culprit() string {
 func (p process) repeatJob() job {
 	j := p.job
 	j.names = namesWith(p.cases, gotree.Running, gotree.Passed, gotree.Failed, gotree.Skipped, gotree.Paused)
-	if len(p.casesAtFull) > 0 {
+	if len(p.casesWhenFull) > 0 {
 		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped),
-			namesWith(p.casesAtFull, gotree.Running, gotree.Skipped))
+			namesWith(p.casesWhenFull, gotree.Running, gotree.Skipped))
 		j.names = lists.Except(j.names, crowdedOut)
 	}
 	return j

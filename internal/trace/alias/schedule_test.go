@@ -84,7 +84,7 @@ func (s *script) play(p *process, name string, room *int) gotree.Status {
 		var places int
 		if _, err := fmt.Sscanf(trait, "room=%d", &places); err == nil {
 			if *room -= places; *room < 0 {
-				p.isFull, p.casesAtFull = true, slices.Clone(p.cases)
+				p.isFull, p.casesWhenFull = true, slices.Clone(p.cases)
 			}
 		}
 		needed, needs := strings.CutPrefix(trait, "needs=")

@@ -9,13 +9,14 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// withoutWantedSharing finds the removed copies that must stay removed, because the program needs to share the bytes,
-// and returns uses without their uses. Code that slices a buffer and then fills it is an example.
+// withoutWantedSharing finds the copies that the change has removed because the program needs to share the bytes, as
+// when code slices a buffer and fills it afterwards. It returns uses without the uses of those copies' bytes.
 //
-// The evidence is a test that passes on the base and in the working tree, and that fails if only this copy
-// is put back. A copy whose bytes are used after their release is never excused.
+// The sharing counts as needed if a test passes on the base and in the working tree, but fails when the check puts
+// back only this copy. It never counts as needed if the bytes are used after a release, such as a Put into a pool.
 func (x *Examination) withoutWantedSharing(ctx context.Context, head *build, base *lazyBase, r run, uses []use) ([]use, error) {
-	candidates := slices.DeleteFunc(slices.Clone(x.copies), func(c *removedCopy) bool { return !c.mayBeShared(r, uses) })
+	candidates := slices.DeleteFunc(slices.Clone(x.copies),
+		func(c *removedCopy) bool { return !c.needsSharingCheck(r, uses) })
 	tests := r.testsWith(gotree.Failed)
 	if len(candidates) == 0 || len(tests) == 0 {
 		return uses, nil
@@ -29,7 +30,7 @@ func (x *Examination) withoutWantedSharing(ctx context.Context, head *build, bas
 		if err != nil {
 			return nil, err
 		}
-		if broken := alone.testsWith(gotree.Failed); len(broken) > 0 && c.isLentIn(alone) {
+		if broken := alone.testsWith(gotree.Failed); len(broken) > 0 && c.wasPutBackIn(alone) {
 			c.brokenTest = broken[0]
 			uses = slices.DeleteFunc(uses, func(u use) bool { return u.copy == c })
 			x.failedCases = slices.DeleteFunc(x.failedCases, func(name string) bool { return slices.Contains(broken, name) })
@@ -38,8 +39,9 @@ func (x *Examination) withoutWantedSharing(ctx context.Context, head *build, bas
 	return uses, nil
 }
 
-// withoutHarmlessReuse returns uses without those that follow a test's reuse of its own input. It keeps such a use if
-// the test needs the copy: the test fails with no copy put back, and passes with the copies while it makes that use.
+// withoutHarmlessReuse returns uses without those that a test has caused by reusing a slice that it passed to the code
+// under test. It keeps such a use if the test relies on the removed copy: the test fails with no copy put back, and
+// with the copies put back it passes and shows that use.
 func (x *Examination) withoutHarmlessReuse(ctx context.Context, head *build, r run, uses []use) ([]use, error) {
 	var needed []use
 	if passed := r.testsWith(gotree.Passed); len(passed) > 0 && slices.ContainsFunc(uses, func(u use) bool { return u.isReleasedByTest }) {
@@ -79,14 +81,15 @@ func passingOnBothSides(ctx context.Context, head *build, base *lazyBase, tests 
 	return r.testsWith(gotree.Passed), err
 }
 
-// mayBeShared reports whether a test that fails with c put back would change the outcome for c. A copy that only
-// outlives its call needs a review either way.
-func (c *removedCopy) mayBeShared(r run, uses []use) bool {
+// needsSharingCheck reports whether withoutWantedSharing should run the tests with only c put back. That is pointless
+// if r did not put c back, or if c's bytes were used after a release. It is also pointless if the bytes have no invalid
+// use but outlive their call, because c then needs a review whatever the tests do.
+func (c *removedCopy) needsSharingCheck(r run, uses []use) bool {
 	own := slices.DeleteFunc(slices.Clone(uses), func(u use) bool { return u.copy != c })
 	isReleased := slices.ContainsFunc(own, func(u use) bool { return evidence.EndingOf(u.AliasUse).IsRelease() })
-	return c.isLentIn(r) && !isReleased && (len(own) > 0 || c.laterUse == nil)
+	return c.wasPutBackIn(r) && !isReleased && (len(own) > 0 || c.laterUse == nil)
 }
 
-func (c *removedCopy) isLentIn(r run) bool {
+func (c *removedCopy) wasPutBackIn(r run) bool {
 	return slices.ContainsFunc(r.events, func(e event) bool { return e.kind == eventLent && e.copyNumber == c.number })
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
-// A suite lists the cases that a test binary can run. The names come from its source, because -test.list would
-// run TestMain once more.
+// A suite lists the cases that a test binary can run: its top-level tests and benchmarks. The names come from the
+// binary's source, because -test.list would run TestMain once more.
 type suite struct {
 	tests      []string // including the fuzz tests, and the examples that have an output
 	benchmarks []string // only those that the user has selected
 
-	// edited are the new or edited functions of the test files, and naming are the others that mention a changed
-	// function or an edited helper. See [change.Change.TestsOfChange].
+	// edited lists the new or edited functions of the test files. naming lists the other functions of those files that
+	// mention a changed function or an edited helper. See [change.Change.TestsOfChange].
 	edited, naming []string
 
 	hung []string // benchmarks that reached the time limit when they were measured
 }
 
-// addCases adds the cases of a test file. The package and its external tests may use one name, which counts once.
+// addCases adds the cases of a test file. A name that the package and its external tests both use is added once.
 func (s *suite) addCases(file *edit.File, selected gotree.Pattern) {
 	for _, d := range file.Syntax.Decls {
 		f, ok := d.(*ast.FuncDecl)

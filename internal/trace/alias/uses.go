@@ -9,17 +9,18 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A use is an access to invalid bytes, or a return of them.
+// A use is an access to invalid bytes, or a return of them. Package fence finds it by giving the program a loan, a
+// watched copy of the bytes, which ends when they stop being valid.
 type use struct {
 	verdict.AliasUse
 	copy             *removedCopy // the removed copy whose bytes are used, or nil
 	isReturn         bool
-	isReleasedByTest bool // a test has reused the input of the removed copy
+	isReleasedByTest bool // a test has itself overwritten or released the bytes; see [sources.isReleasedByTest]
 
-	isInChange bool // a changed function is on one of its stacks
+	isInChange bool // a changed function is on the stack where the loan was made, ended or was used
 }
 
-// usesOf returns the uses of a run that concern the module's code.
+// usesOf returns the uses that r has shown and that involve the user's own code outside of test files.
 func (x *Examination) usesOf(b *build, r run) (uses []use) {
 	for _, e := range r.events {
 		if e.kind != eventInvalid || b.isReleasedByTest(e) && x.copyOf(e) == nil {
@@ -62,8 +63,8 @@ func isWithin(functions []*change.Function, f frame) bool {
 // useID returns the name by which the accept list in the settings refers to the uses that are blamed on culprit.
 func useID(culprit verdict.CodeLine) string { return "alias " + culprit.Function }
 
-// isReleasedByTest reports whether a test has reused or released the memory that it passed to a
-// function, and then looked at a result that shares it. Tests of a deliberate alias do that.
+// isReleasedByTest reports whether, in e, a test has overwritten or released a slice that it passed to a function, and
+// then looked at a result that shares the slice's memory. A test does that to verify sharing that is intended.
 func (s sources) isReleasedByTest(e event) bool {
 	release := s.ownFrames(e.ended)
 	return e.isInput && (e.ending == evidence.EndChanged || len(release) > 0 && isTestFile(release[0].file))
@@ -86,12 +87,13 @@ func (u use) isRedundantWith(other use) bool {
 	case other.Released != u.Released || other.Sporadic:
 		return false
 	case u.copy == nil && other.copy != nil:
-		// A removed copy names the line to repair, and the loan in which the copy's origin lies does not.
+		// The bug shows both through a removed copy and through the loan that holds the same bytes, such as a pooled
+		// buffer. Only the removed copy names the line to repair.
 		return u.isReturn || u.ID == other.ID
 	case evidence.IsKnownFromPut(u.AliasUse) && !evidence.IsKnownFromPut(other.AliasUse):
-		// The buffer has outgrown its loan in some calls.
+		// In some calls the pooled buffer has outgrown its loan, so that u names only the Put. other names the Get too.
 		return u.ID == other.ID
 	}
-	// An access says more than a return of the same loan.
+	// An access tells the reviewer more than a return of the same loan.
 	return u.isReturn && !other.isReturn && other.Lent == u.Lent && other.Changed == u.Changed
 }

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// Borrow is [BorrowAlways] for an unchanged method, whose loans can be turned off. That is because a loan has no
-// spare capacity, and a working program may depend on the capacity of the argument.
+// Borrow is [BorrowAlways] for a method that the change has not touched, and does nothing if skipsUnchangedLoans is
+// set. The switch exists because a loan has no spare capacity, and a working program may depend on cap(*p).
 func Borrow(p *[]byte) (start uintptr) {
 	if skipsUnchangedLoans {
 		return 0
@@ -14,8 +14,9 @@ func Borrow(p *[]byte) (start uintptr) {
 	return BorrowAlways(p)
 }
 
-// BorrowAlways replaces *p, the argument of a method that must not keep it, with a loan. It returns the loan's
-// address, or 0 if it has made none. The method defers [Return] with that result.
+// BorrowAlways replaces *p, the argument of a method that must not keep it, with a loan: a copy whose use after the
+// method has returned is reported. It returns the loan's address, or 0 if it has made none. The method defers [Return]
+// with that result.
 func BorrowAlways(p *[]byte) (start uintptr) {
 	if arena == nil || len(*p) == 0 || !isSampled() {
 		return 0
@@ -51,14 +52,15 @@ func Detach(p []byte) []byte {
 }
 
 // inputs is a ring of the latest slices that tests have passed to the code under test. A constructor may have kept
-// such a slice, and a method may make a view of it later. The entries keep their memory from being reused.
+// such a slice, and a method may pass it to Restore or String later. The entries keep their memory from being reused.
 var (
 	inputs      [16][]byte
 	inputsAdded int
 )
 
 // Input remembers x, an argument of the calling function, if x is a byte slice and a test has called that function.
-// A test that changes its own input and then looks at a result is testing a deliberate alias.
+// Package alias needs to know that, because a test that changes its own input and then looks at a result is verifying
+// that the two share memory on purpose.
 func Input[T any](x T) {
 	if arena == nil || !isByteSlice[T]() {
 		return
@@ -67,7 +69,7 @@ func Input[T any](x T) {
 	if len(b) == 0 || !isCalledByTest() {
 		return
 	}
-	// The address of bytes on a stack must not be stored, and such bytes get no view.
+	// Skip bytes on a goroutine's stack: their address must not be stored, and they are not watched anyway.
 	if !inArena(spanOf(b).start) && !isGoMemory(unsafe.Pointer(&b[0])) {
 		return
 	}

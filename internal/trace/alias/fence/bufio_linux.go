@@ -1,6 +1,7 @@
 package fence
 
-// Token lends b, the result of Scanner.Bytes, again, so that the loan names the source line that calls Bytes.
+// Token returns a loan of b, the result of Scanner.Bytes: a copy whose use after the next Scan is reported. Scan has
+// already lent the token, but only the new loan records the source line that calls Bytes.
 func Token(b []byte) []byte {
 	if arena == nil || len(b) == 0 {
 		return b
@@ -8,7 +9,8 @@ func Token(b []byte) []byte {
 	return lendBuffered(b, false)
 }
 
-// lendBuffered is the Lend hook. It returns a loan of b, a part of a buffer of package bufio, if this call gets one.
+// lendBuffered is the Lend hook. b is a part of a buffer of package bufio. lendBuffered returns a loan of b, or the
+// bytes in the buffer if this call is not sampled or they cannot be lent.
 func lendBuffered(b []byte, isPeeked bool) []byte {
 	b = originOfLine(b)
 	if !isSampled() {
@@ -30,8 +32,9 @@ func lendBuffered(b []byte, isPeeked bool) []byte {
 	return lent
 }
 
-// originOfLine returns the origin of b if b is a loan of the kind line, and otherwise b. The loan may have ended: a
-// Scanner that has stopped keeps its last token, and Bytes and Text may still return it.
+// originOfLine returns the bytes in bufio's buffer that b is a copy of, if b is a loan of the kind line. Otherwise it
+// returns b. The loan may have ended: a Scanner that has stopped keeps its last token, and Bytes and Text may still
+// return it.
 func originOfLine(b []byte) []byte {
 	if !inArena(spanOf(b).start) {
 		return b
@@ -54,7 +57,7 @@ func onAdvance(start, size uintptr, slides bool) {
 	at := callers()
 	lock()
 	defer unlock()
-	for _, l := range loansWatching(buffer) {
+	for _, l := range watchedLoansOf(buffer) {
 		if l != nil && (l.kind == line || slides && l.dependsOn(buffer)) {
 			l.end(advanced, &at)
 		}

@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// fullMark is printed to standard output when the room for loans runs out. Its position in the output tells package
-// alias which tests had ended by then.
+// fullMark is printed to standard output when there is no room left for loans, the copies through which this package
+// watches bytes. Its position in the output tells package alias which tests had ended by then.
 const fullMark = "\x16msgpath: no room for further loans\n"
 
 var (

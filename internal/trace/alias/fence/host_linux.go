@@ -11,6 +11,7 @@ import (
 // hooks are called by the standard library.
 var hooks = new(struct {
 	// Fault runs in the signal handler. If it returns true, the instruction runs again.
+	// write is valid only if known is set.
 	Fault func(address uintptr, write, known bool, goroutine uint64, at stack) bool
 	// Get returns what sync.Pool.Get is to return in place of x.
 	Get func(pool uintptr, x any) any
@@ -44,8 +45,8 @@ var (
 	// mover returns the call stack of the goroutine that has called memmove. It runs on the system stack.
 	mover = func() (at stack) { return at }
 
-	// objectSize returns the size of the heap object at an address, and whether the address is
-	// in the heap or in a global variable. Other memory may be unmapped at any time.
+	// objectSize returns the size of the heap object at an address. isGo reports whether the address is in the heap or
+	// in a global variable. Other memory may be unmapped at any time.
 	objectSize = func(unsafe.Pointer) (size uintptr, isGo bool) { return 0, false }
 
 	// frameAt returns the function and position of a program counter from a stack, without allocating.

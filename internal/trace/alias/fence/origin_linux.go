@@ -5,9 +5,10 @@ import (
 	"unsafe"
 )
 
-// This file ends views when something happens to their origin, the bytes that the program would hold without the check.
+// This file ends views when something happens to their origin. A view is a loan (a watched copy) that the program holds
+// in place of bytes that it would share without the check. Those bytes are the view's origin.
 
-// endIfChanged ends a view if its origin differs from the snapshot, or lies in a loan that has ended.
+// endIfChanged ends the view l if its origin differs from l.snapshot, or lies in a loan that has ended.
 func (l *loan) endIfChanged() {
 	if l.snapshot == nil || l.ending != notEnded {
 		return
@@ -15,9 +16,9 @@ func (l *loan) endIfChanged() {
 	if outer := loanAt(spanOf(l.origin).start); outer != nil {
 		outer.endIfChanged()
 		if outer.ending != notEnded {
-			l.end(outer.ending, &outer.ended) // outer.end has missed l, which had left the watched table
+			l.end(outer.ending, &outer.ended) // outer.end missed l, because l had been evicted from the watched table
 		}
-		if outer.protection == closed {
+		if outer.protection == closed { // reading l.origin would fault
 			return
 		}
 	}
@@ -26,8 +27,9 @@ func (l *loan) endIfChanged() {
 	}
 }
 
-// inheritRelease gives a view that was overwritten the ending of its origin, if the origin has been released since,
-// as by Put. A test may need the overwrite, but that is no excuse for a use after the release.
+// inheritRelease replaces the ending of a view that was overwritten, if its origin has since been released, as by Put.
+// The release must win: package alias accepts a use after an overwrite if a test needs the sharing, but never accepts
+// a use after a release.
 func (l *loan) inheritRelease() {
 	if l.ending == notEnded || l.ending.isRelease() {
 		return
@@ -52,24 +54,24 @@ func (l *loan) writtenOrigin() span {
 	return span{spanOf(l.origin).start + l.firstWrite - l.bytes.start, 1}
 }
 
-// dependsOn reports whether a store into s, which overlaps the origin of l, affects l. Spare capacity is affected
-// only once something has been appended, and only if s covers the first byte that was written.
+// dependsOn reports whether a store into s, which overlaps the origin of l, affects l. If l is the spare capacity of a
+// view, the store affects it only if something has been appended to the view and s covers the first byte written.
 func (l *loan) dependsOn(s span) bool {
 	return !l.isSpare || l.firstWrite != 0 && s.overlaps(l.writtenOrigin())
 }
 
-// endOtherHolders ends the views that would have seen the first write through l.
-func (l *loan) endOtherHolders(at *stack) {
+// endOtherViews ends the other views whose content the first write through l would have changed without the check.
+func (l *loan) endOtherViews(at *stack) {
 	target := l.writtenOrigin()
-	for _, other := range loansWatching(target) {
+	for _, other := range watchedLoansOf(target) {
 		if other != nil && other != l && other.isView() && other.dependsOn(target) {
 			other.end(written, at)
 		}
 	}
 }
 
-// onReading is the Reading hook. It closes the pages of the removed copies in a range, so that their next use is
-// seen, because the owner of the buffer is about to reuse it.
+// onReading is the Reading hook: a read into the range is about to begin, so its owner is reusing it. onReading makes
+// the views of removed copies in that range inaccessible, so that their next use faults and is seen.
 func onReading(start, size uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {
@@ -77,7 +79,7 @@ func onReading(start, size uintptr) {
 	}
 	lock()
 	defer unlock()
-	for _, l := range loansWatching(target) {
+	for _, l := range watchedLoansOf(target) {
 		if l != nil && l.copyNumber != 0 && !l.isSpare {
 			l.watchAgain()
 		}
@@ -98,7 +100,7 @@ func onOverwrite(start, size uintptr) {
 }
 
 func endOverwritten(target span, at *stack) {
-	for _, l := range loansWatching(target) {
+	for _, l := range watchedLoansOf(target) {
 		if l != nil && l.dependsOn(target) {
 			l.end(overwritten, at)
 		}
@@ -113,9 +115,9 @@ var inlinedReaders = []string{
 	"strings.(*Reader).Read", "strings.(*Reader).ReadAt",
 }
 
-// onMoved is the Moved hook. It does what onOverwrite does, for the copy in one of the inlinedReaders. Like the
-// signal handler, it cannot be preempted and must not allocate. It may be called with the lock held, but then the
-// caller is not such a reader, so onMoved returns before it takes the lock.
+// onMoved is the Moved hook. It does what onOverwrite does, but only if one of the inlinedReaders has called memmove.
+// Like the signal handler, it cannot be preempted and must not allocate. A memmove in this package may call it with the
+// lock held. That causes no deadlock: the caller is then no such reader, so onMoved returns before it takes the lock.
 func onMoved(start, size, caller uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {

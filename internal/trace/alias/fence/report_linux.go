@@ -6,12 +6,13 @@ import (
 	"unsafe"
 )
 
-// An event is the first field of a report.
+// An event is the first field of a report. Most reports are about a [loan]. A removed copy is a copy that the change
+// under test has removed; [Restore] puts it back as a loan, whose origin is the bytes that it copies.
 type event string
 
 const (
 	started   event = "started"   // the check is on
-	full      event = "full"      // there is no room for a loan
+	full      event = "full"      // the memory or a table that loans need is full
 	reached   event = "reached"   // the line of a removed copy has run, but has made no loan
 	lent      event = "lent"      // a removed copy has been put back
 	part      event = "part"      // the copy's origin is a small part of a large object
@@ -24,17 +25,16 @@ const (
 
 var (
 	reportFD       int
-	noLoan         loan // for reports about the process
-	noUse          use
+	noLoan         loan // stands in for the loan in a report that is about none
+	noUse          use  // stands in for the use in a report that is about none
 	reportedHashes [1 << 16]uint64
 	reportBuf      [1 << 16]byte // the report that is being written
 	reportLen      int           // bytes of reportBuf in use
 )
 
 // report appends a line to the file of reports, unless the same line was written before. Its fields are separated by
-// tabs: the event; the loan's kind, ending and number of the removed copy; whether a test passed the loan's origin;
-// whether the use is a return; and the stacks where the loan was made, ended and was used. A stack is a list of
-// function, file and line, each followed by a zero byte.
+// tabs: e; l's kind, ending, copyNumber and isInput; u.isReturn; and the three stacks where l was made, where it ended
+// and where it was used. A stack is a list of function, file and line, each followed by a zero byte.
 func report(e event, l *loan, u *use) {
 	reportLen = 0
 	addText(string(e), '\t')

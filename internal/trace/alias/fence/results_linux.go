@@ -6,13 +6,13 @@ import (
 	"unsafe"
 )
 
-// Result counts the return of the result *p as a use of the bytes in it, because any caller may read them. A function
-// defers Result before its own deferred calls, so that Result runs after a deferred Put.
+// Result treats the return of *p, a result of the calling function, as a use of the bytes in it, because any caller may
+// read them. The function defers Result before its own deferred calls, so that Result runs after a deferred Put.
 func Result[T any](p *T) {
 	inspectResult(reflect.TypeFor[*T](), hideFromEscapeAnalysis(unsafe.Pointer(p)), false)
 }
 
-// CopiesInResult is [Result] for the bytes of removed copies only.
+// CopiesInResult is like [Result], but considers only the bytes that [Restore] and [Reuse] have returned.
 func CopiesInResult[T any](p *T) {
 	inspectResult(reflect.TypeFor[*T](), hideFromEscapeAnalysis(unsafe.Pointer(p)), true)
 }
@@ -29,14 +29,15 @@ func inspectResult(pointerType reflect.Type, p unsafe.Pointer, onlyCopies bool) 
 	w.value(v)
 }
 
-// A walk looks for bytes in a result. It reads none of them, and so opens no page.
+// A walk looks for byte slices and strings in a result. It does not read their content, and so causes no fault.
 type walk struct {
 	budget     int // how many more values may be visited, which also ends cycles
 	onlyCopies bool
 }
 
-// value looks for bytes in v. It follows pointers, slices and exported fields. Unexported fields may be stale on
-// purpose. Maps and interfaces are left out, because reading one while another goroutine writes it can crash.
+// value looks for bytes in v. It follows pointers, slices and exported fields. It skips unexported fields, which may
+// refer to invalid bytes on purpose. It also skips maps and interfaces, because reading one while another goroutine
+// writes it can crash.
 func (w *walk) value(v reflect.Value) {
 	const maxElements = 16
 	w.budget--
@@ -79,8 +80,8 @@ func (w *walk) bytes(s span) {
 	}
 }
 
-// An idleBuffer is a buffer that lies in a pool without a loan, because it was empty at Get or has outgrown its loan.
-// No access to it faults, so only a return can show that it is still in use.
+// An idleBuffer is a buffer that was put into a pool and is not a [loan], for example because it was empty at Get or
+// has outgrown its loan. No access to it faults, so only a function that returns it can show that it is still in use.
 type idleBuffer struct {
 	start, size atomic.Uintptr // can be read without the lock
 	bytes       []byte         // keeps the memory from being reused

@@ -25,11 +25,12 @@ var counters [1 << 18]struct {
 	round atomic.Uint32 // the value of round at the stack's latest call
 }
 
-// round counts the calls of Resample.
+// round counts the calls of Resample. The entry of a stack in counters starts over in each round.
 var round atomic.Uint32
 
-// Resample makes each call stack count as new. The goroutine of a server has the same stack in all tests, so
-// otherwise the earlier tests would use up that stack's loans before a test of the change begins.
+// Resample restarts the count of each call stack, so that its next calls are watched again (see isSampled). The
+// goroutine of a server has the same stack in all tests, so otherwise the earlier tests would use up that stack's
+// samples before a test of the changed code begins.
 func Resample() { round.Add(1) }
 
 // counterOfStack returns the counter of the calling stack, or nil if the table is too full.
@@ -46,7 +47,8 @@ func counterOfStack() *atomic.Int64 {
 		}
 		if current := round.Load(); entry.round.Load() != current {
 			entry.round.Store(current)
-			if calls := entry.calls.Load(); calls > 1 { // keep the sign, which classifies the stack
+			// Keep the sign of the count, in which isSampled and isCalledByTest cache an answer.
+			if calls := entry.calls.Load(); calls > 1 {
 				entry.calls.CompareAndSwap(calls, 1)
 			}
 		}
@@ -58,8 +60,9 @@ func counterOfStack() *atomic.Int64 {
 	return nil
 }
 
-// isSampled reports whether this call gets a loan. The first few calls of each call stack do, and then ever fewer,
-// which bounds the cost of a hot loop. A stack whose borrower is the standard library gets none, and a negative count.
+// isSampled reports whether this call is watched. The first 16 calls from each call stack are, and after that those
+// whose number is a power of two, which bounds the cost of a hot loop. No call is watched if the borrower, the code
+// that gets the bytes, is in the standard library. A negative count marks such a stack.
 func isSampled() bool {
 	const alwaysSampledCalls = 16
 	counter := counterOfStack()
@@ -67,14 +70,15 @@ func isSampled() bool {
 		return false
 	}
 	n := counter.Add(1)
-	if n == 1 && isForStandardLibrary() {
+	if n == 1 && isBorrowerStandardLibrary() {
 		counter.Store(math.MinInt64)
 		return false
 	}
 	return n > 0 && (n <= alwaysSampledCalls || n&(n-1) == 0)
 }
 
-// lenderPrefixes begin the names of the functions between a hook and the code that borrows.
+// lenderPrefixes match the functions that are on the stack between a hook and the borrower. "runtime/" covers this
+// package, which a test binary has as runtime/asan.
 var lenderPrefixes = []string{"runtime.", "runtime/", "sync.", "bufio."}
 
 func isLender(function string) bool {
@@ -86,8 +90,8 @@ var standardLibraryDir = func() string {
 	return path.Dir(path.Dir(file)) + "/"
 }()
 
-// isForStandardLibrary reports whether the borrower is in the standard library, which is trusted.
-func isForStandardLibrary() bool {
+// isBorrowerStandardLibrary reports whether the borrower is in the standard library, which is trusted.
+func isBorrowerStandardLibrary() bool {
 	for _, pc := range callers() {
 		function, file, _ := frameAt(pc)
 		if !isLender(function) {

@@ -1,6 +1,7 @@
 package fence
 
-// A Scope is one call of a function, or of a function literal, in which a copy was removed.
+// A Scope is one call of a function, or of a function literal, from which the change under test has removed a copy. It
+// lists the views made in that call: the watched copies with which [Restore] and [Reuse] put the removed ones back.
 type Scope struct{ last *loan } // last is the newest view of the call, and loan.previous leads to the others
 
 // End is deferred by the call that s stands for. After End, the next use of each view of s shows that its bytes
@@ -16,8 +17,8 @@ func (s *Scope) End() {
 	}
 }
 
-// Returned runs after a call that got the bytes of the removed copy with the given number. The next use of those
-// bytes shows that they outlive that call.
+// Returned runs after the function of s has passed the bytes of the removed copy with the given number to a callee, and
+// that callee has returned. The next use of those bytes shows that the callee has kept them.
 func (s *Scope) Returned(number int) {
 	if s.last == nil {
 		return
@@ -38,7 +39,7 @@ func (l *loan) markCallReturned() {
 	l.watchAgain()
 }
 
-// watchAgain closes the pages of a view, and those of the views of it, so that the next use is seen.
+// watchAgain makes the pages of the view l inaccessible, and those of the views of l, so that the next use faults.
 func (l *loan) watchAgain() {
 	const maxRewatches = 16 // each time may cost a page fault
 	if l.staysOpen || l.rewatchCount == maxRewatches {
@@ -48,7 +49,7 @@ func (l *loan) watchAgain() {
 		l.rewatchCount++
 		l.protect(closed)
 	}
-	for _, inner := range loansWatching(l.bytes) {
+	for _, inner := range watchedLoansOf(l.bytes) {
 		if inner != nil {
 			inner.watchAgain()
 		}

@@ -5,10 +5,10 @@ import (
 	"syscall"
 )
 
-// onlyCopy is the number of the one removed copy that is put back. With 0 none is, and with -1 all are.
+// onlyCopy is the number of the one removed copy that [Restore] and [Reuse] put back. 0 means none, and -1 means all.
 var onlyCopy = -1
 
-// skipsUnchangedLoans is set if unchanged methods get their arguments as they are, and not as loans.
+// skipsUnchangedLoans is set if [Borrow] is off: unchanged methods such as Write get their arguments as they are.
 var skipsUnchangedLoans bool
 
 // init turns the check on if MSGPATH_FENCE names a file for the reports. Without that variable, the program behaves
