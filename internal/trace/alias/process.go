@@ -109,7 +109,8 @@ func crashIn(output, state string) string {
 	for i, line := range lines {
 		// An indented line is a nested panic or a test's log.
 		if crashStart.MatchString(line) && !strings.HasPrefix(line, "\t") && !strings.HasPrefix(line, " ") {
-			first, suffix = i, ""
+			first = i
+			suffix = ""
 		}
 	}
 	var text strings.Builder

@@ -145,7 +145,8 @@ func Copied[T any](n int, dst T) int {
 // overwritten, and returns result.
 func Appended[T any](result, old T) T {
 	if watchesAdded.Load() != 0 && isByteSlice[T]() {
-		b, before := *(*[]byte)(unsafe.Pointer(&result)), *(*[]byte)(unsafe.Pointer(&old))
+		b := *(*[]byte)(unsafe.Pointer(&result))
+		before := *(*[]byte)(unsafe.Pointer(&old))
 		added := spanOf(b[min(len(before), len(b)):])
 		onOverwrite(added.start, added.size)
 	}
