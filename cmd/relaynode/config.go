@@ -15,7 +15,7 @@ import (
 const maxConfigBytes = 1 << 20
 
 // readFile reads a config file into s. The file is TOML, like nwaku's, and its keys are the names of flags.
-// readFile uses the parser directly, since toml.Unmarshal does not report the line of a key.
+// readFile uses go-toml's low-level parser, since toml.Unmarshal does not report the line of a key.
 //
 //msgpath:uncounted settings, not messages
 func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
@@ -30,7 +30,8 @@ func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	if text, err = textfile.Decode(text); err != nil {
 		return fmt.Errorf("--config: %s: %w", name, err)
 	}
-	// A failed template can leave the file empty, and with the defaults the node would join another network.
+	// A tool that generates the file from a template can fail and leave it empty. The node would then run with
+	// the defaults and join the wrong network.
 	if len(bytes.TrimSpace(text)) == 0 {
 		return fmt.Errorf("--config: %s is empty: write settings or a comment into it, or leave out --config", name)
 	}
@@ -60,7 +61,7 @@ func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	return errors.Join(errs...)
 }
 
-// addFileSetting checks one key and value of the config file, and adds them to s.
+// addFileSetting checks one key and value of the config file, and adds them to s. origin is their "file:line".
 //
 //msgpath:uncounted settings, not messages
 func (s *settings) addFileSetting(key string, value *unstable.Node, origin string, flags map[string]*kong.Flag) error {

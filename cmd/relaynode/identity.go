@@ -41,8 +41,8 @@ func loadOrCreateIdentity(name string, keyType int, logger *slog.Logger) (crypto
 	return key, err
 }
 
-// isOpenToOthers reports whether a file's mode gives other users access. Windows uses access control lists
-// instead, and Go reports 0666 for every writable file there.
+// isOpenToOthers reports whether a file's mode gives other users access. It is false on Windows, which uses access
+// control lists instead of modes, and where Go reports 0666 for every writable file.
 func isOpenToOthers(mode fs.FileMode, goos string) bool {
 	return goos != "windows" && mode&0o077 != 0
 }
@@ -51,7 +51,8 @@ func isOpenToOthers(mode fs.FileMode, goos string) bool {
 // permissions.
 func loadIdentity(name string) (crypto.PrivKey, fs.FileMode, error) {
 	data, mode, err := readIdentityFile(name)
-	// If the user gave a key in place of a file name, the node must not create a new key in a file of that name.
+	// The user may have given the key itself in place of a file name. That error must not wrap fs.ErrNotExist, or
+	// loadOrCreateIdentity would create a file named after the key, with a different key in it.
 	if errors.Is(err, fs.ErrNotExist) && decodeHexKey(name) != nil {
 		return nil, 0, errors.New("this is a key and not a file name: write it into a file, and name that")
 	} else if err != nil {
@@ -64,7 +65,7 @@ func loadIdentity(name string) (crypto.PrivKey, fs.FileMode, error) {
 	return key, mode.Perm(), nil
 }
 
-// parseKey reads libp2p's protobuf format, or the value of nwaku's --nodekey.
+// parseKey parses a private key in libp2p's protobuf format, or in 64 hexadecimal digits as for nwaku's --nodekey.
 func parseKey(data []byte) (crypto.PrivKey, error) {
 	text, _ := textfile.Decode(data) // the error is ignored, since a protobuf key need not be valid text
 	raw := decodeHexKey(string(text))
@@ -75,6 +76,7 @@ func parseKey(data []byte) (crypto.PrivKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Unmarshalling reduces the number modulo the curve's order, so a key that is too large comes back changed.
 	if reduced, _ := key.Raw(); !bytes.Equal(reduced, raw) || bytes.Count(raw, []byte{0}) == len(raw) {
 		return nil, errors.New("the number is outside the range of the curve")
 	}
@@ -132,8 +134,8 @@ func createIdentity(name string, keyType int) (crypto.PrivKey, error) {
 	return key, nil
 }
 
-// writeNewFile writes data to a temporary file and links it to name, which fails if name exists. Then
-// it syncs the directory, so that the name survives a crash of the machine.
+// writeNewFile writes data to a temporary file and hard-links that file to name, which fails if name exists. Then
+// it syncs the directory, so that the new file survives a crash of the machine.
 func writeNewFile(name string, data []byte) (err error) {
 	dir := filepath.Dir(name)
 	f, err := os.CreateTemp(dir, ".identity-*") // mode 0600

@@ -13,7 +13,7 @@ import (
 // off turns the garbage collector or the memory limit off, as in GOGC and GOMEMLIMIT.
 const off = "off"
 
-// parseGOGC parses a percentage as GOGC does. It returns -1 for "off".
+// parseGOGC parses the value of --gogc, a percentage of at least 1. It returns -1 for "off".
 func parseGOGC(text string) (percent int, err error) {
 	if text == off {
 		return -1, nil

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// A counterpart says what to use in place of some of nwaku's flags.
-type counterpart struct {
-	flags  string // separated by spaces; a * stands for any text
-	advice string // with code in backticks
+// A flagAdvice says what to use in relaynode in place of one or more of nwaku's flags.
+type flagAdvice struct {
+	patterns string // names of nwaku's flags, separated by spaces; a * stands for any text
+	advice   string // Markdown, with code in backticks
 }
 
-// counterparts lists nwaku's flags, except those that have the same name in relaynode. The first match wins.
+// nwakuFlagAdvice lists nwaku's flags, except those that have the same name in relaynode. The first match wins.
 // TestNwakuFlagsInManual generates the table in docs/waku.md from this list.
-var counterparts = []counterpart{
+var nwakuFlagAdvice = []flagAdvice{
 	{"config-file", "use `--config`, whose keys are the flags of `relaynode`"},
 	{"cluster-id", "use `--network waku --cluster N`"},
 	{"preset", "use `--network waku` with `--cluster 2` for logos.test or `--cluster 3` for logos.dev; twn requires RLN"},
@@ -52,10 +52,10 @@ var counterparts = []counterpart{
 	{"agent-string dns-addrs-name-server keep-alive metrics-logging mix mixkey mixnode protected-shard relay-client relay-service-ratio relay-shard-manager", "no counterpart"},
 }
 
-// nwakuAdvice returns what to use in place of an nwaku flag, or "" if flag is not in counterparts.
+// nwakuAdvice returns what to use in place of an nwaku flag, or "" if flag is not in nwakuFlagAdvice.
 func nwakuAdvice(flag string) string {
-	for _, c := range counterparts {
-		if slices.ContainsFunc(strings.Fields(c.flags), func(pattern string) bool {
+	for _, c := range nwakuFlagAdvice {
+		if slices.ContainsFunc(strings.Fields(c.patterns), func(pattern string) bool {
 			matches, _ := path.Match(pattern, flag) // the patterns are well-formed
 			return matches
 		}) {
@@ -65,8 +65,8 @@ func nwakuAdvice(flag string) string {
 	return ""
 }
 
-// refuseNwakuFlags returns an error for each flag of nwaku in a command line, so that one attempt
-// shows all that has to change. It leaves out the flags' values, which may be private keys.
+// refuseNwakuFlags returns an error for each flag of nwaku in args, so that the user sees all flags to replace at
+// once. The errors leave out the flags' values, which may be private keys.
 func refuseNwakuFlags(args []string) error {
 	var errs []error
 	seen := make(map[string]bool)

@@ -17,8 +17,8 @@ var updateManual = flag.Bool("update-manual", false, "rewrite the table of nwaku
 func TestNwakuFlagsInManual(t *testing.T) {
 	const name, head = "../../docs/waku.md", "| flag of nwaku | here |\n|---|---|\n"
 	table := head
-	for _, c := range counterparts {
-		table += fmt.Sprintf("| `%s` | %s |\n", strings.Join(strings.Fields(c.flags), "`, `"), c.advice)
+	for _, c := range nwakuFlagAdvice {
+		table += fmt.Sprintf("| `%s` | %s |\n", strings.Join(strings.Fields(c.patterns), "`, `"), c.advice)
 	}
 	page, err := os.ReadFile(name)
 	if err != nil {
@@ -40,15 +40,15 @@ func TestNwakuFlagsGetAdvice(t *testing.T) {
 		_, err := configure(new(flags), args, io.Discard, io.Discard)
 		return fmt.Sprint(err)
 	}
-	for _, c := range counterparts {
-		for name := range strings.FieldsSeq(strings.ReplaceAll(c.flags, "*", "x")) {
+	for _, c := range nwakuFlagAdvice {
+		for name := range strings.FieldsSeq(strings.ReplaceAll(c.patterns, "*", "x")) {
 			if got, want := refusal("--"+name+"=secret"), "--"+name+" is a flag of nwaku: "+strings.ReplaceAll(c.advice, "`", ""); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
 		for _, ours := range flagNamePattern.FindAllString(c.advice, -1) {
 			if got := refusal(ours); strings.Contains(got, "unknown flag") || strings.Contains(got, "flag of nwaku") {
-				t.Errorf("the advice for %s names %s: %s", c.flags, ours, got)
+				t.Errorf("the advice for %s names %s: %s", c.patterns, ours, got)
 			}
 		}
 	}

@@ -16,9 +16,9 @@ import (
 
 var errMissingUnit = errors.New("would delete most of the archive")
 
-// checkRetainSize warns about a small --retain-size whose unit was probably forgotten. If the limit would delete most
-// of the archive, it returns an error that wraps errMissingUnit instead. An archive that a node has already kept
-// within this limit passes the check.
+// checkRetainSize warns if --retain-size is below 1 MiB and has no unit, since the user probably forgot the unit. If
+// the limit would delete more than half of the archive, it returns an error that wraps errMissingUnit instead. It does
+// not return that error for an archive that a node has already kept within the same limit.
 func (f flags) checkRetainSize(ctx context.Context, o node.Options, logger *slog.Logger) error {
 	limit := o.Retention.Bytes
 	if limit == 0 || limit >= 1<<20 || strings.HasSuffix(f.RetainSize, "B") {
@@ -30,11 +30,11 @@ func (f flags) checkRetainSize(ctx context.Context, o node.Options, logger *slog
 		return err
 	}
 	if backend != nil {
-		exceeds, err := holdsMoreThan(ctx, backend, 2*limit)
+		wouldDeleteMost, err := holdsMoreThan(ctx, backend, 2*limit)
 		if err = errors.Join(err, backend.Close()); err != nil {
 			return err
 		}
-		if exceeds {
+		if wouldDeleteMost {
 			return fmt.Errorf("--retain-size: %d bytes %w: %s", limit, errMissingUnit, remedy)
 		}
 	}
@@ -55,8 +55,10 @@ func openPersistentArchive(ctx context.Context, name string, logger *slog.Logger
 }
 
 // holdsMoreThan reports whether the messages in b take more than limit bytes. The limit must be small, since it
-// determines how many rows are read. The largest archive.DefaultBatch of those rows do not count: a node makes room
-// before it inserts a batch, so it can stop with one batch more than its retention allows.
+// determines how many rows are read.
+//
+// Of the rows read, the archive.DefaultBatch largest are left out of the sum. A node deletes old messages before it
+// inserts a batch and not afterwards, so the archive of a stopped node can exceed the size limit by one batch.
 func holdsMoreThan(ctx context.Context, b archive.Backend, limit int64) (bool, error) {
 	maxRows := int(limit/archive.RowBytes) + 1 + archive.DefaultBatch
 	rows, err := b.Select(ctx, archive.Selection{Sizes: true, Limit: maxRows})
@@ -68,9 +70,9 @@ func holdsMoreThan(ctx context.Context, b archive.Backend, limit int64) (bool, e
 		sizes[i] = rows[i].Size
 	}
 	slices.Sort(sizes)
-	var held int64
+	var totalBytes int64
 	for _, size := range sizes[:len(sizes)-archive.DefaultBatch] {
-		held += size
+		totalBytes += size
 	}
-	return held > limit, nil
+	return totalBytes > limit, nil
 }

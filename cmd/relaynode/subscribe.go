@@ -14,7 +14,7 @@ type subscribeCommand struct {
 	Topic        []string `sep:"none" placeholder:"TOPIC" help:"Pubsub topic; repeatable. Default: the content topics' shards in Waku mode, otherwise all that the node relays."`
 }
 
-var errGaps = errors.New("the output is incomplete: relaynode query finds missed messages that were stored")
+var errMissedMessages = errors.New("the output is incomplete: relaynode query finds missed messages that were stored")
 
 func (s subscribeCommand) run(ctx context.Context, con console) error {
 	c, err := s.client()
@@ -36,10 +36,10 @@ func (s subscribeCommand) run(ctx context.Context, con console) error {
 				con.logf("the node has no peer there yet, so nothing can arrive")
 			}
 		case e.Gap != nil && e.Gap.Missed == 0:
-			gapErr = errGaps
+			gapErr = errMissedMessages
 			con.logf("messages may be missing: %s", e.Gap.Reason)
 		case e.Gap != nil:
-			gapErr = errGaps
+			gapErr = errMissedMessages
 			con.logf("missed up to %d messages: %s", e.Gap.Missed, e.Gap.Reason)
 		case e.Message != nil:
 			if err := s.print(con.stdout, e.Entry); err != nil {
