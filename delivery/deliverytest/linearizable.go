@@ -76,15 +76,15 @@ func exerciseCompletedOnce[Tx any](q *queue[Tx]) {
 			completed++
 		}
 	}
-	done := func() bool {
+	countCompleted := func() int {
 		mu.Lock()
 		defer mu.Unlock()
-		return completed >= messages
+		return completed
 	}
 	work := func(worker int) error {
-		for !done() {
+		for countCompleted() < messages {
 			if time.Since(start) > waitTimeout {
-				return fmt.Errorf("%d of %d messages are completed after %v", completed, messages, waitTimeout)
+				return fmt.Errorf("%d of %d messages are completed after %v", countCompleted(), messages, waitTimeout)
 			}
 			token := newToken()
 			calledAt := time.Since(start)
