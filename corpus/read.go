@@ -81,7 +81,8 @@ func (d *decoder) next() (r Record, err error) {
 	if n, err := d.read(body); err != nil {
 		return Record{}, asTruncated(err, size, n)
 	}
-	sum, raw := d.sum, make([]byte, checksumSize)
+	sum := d.sum
+	raw := make([]byte, checksumSize)
 	if n, err := d.read(raw); err != nil {
 		return Record{}, fmt.Errorf("checksum: %w", asTruncated(err, checksumSize, n))
 	}
@@ -99,7 +100,8 @@ func (d *decoder) next() (r Record, err error) {
 	if len(body) <= arrivalSize {
 		return Record{}, fmt.Errorf("malformed: a body of %d bytes holds no arrival and topic", len(body))
 	}
-	arrival, rest := int64(binary.BigEndian.Uint64(body)), body[arrivalSize:]
+	arrival := int64(binary.BigEndian.Uint64(body))
+	rest := body[arrivalSize:]
 	topicLen, n := binary.Uvarint(rest)
 	if n <= 0 || topicLen > uint64(len(rest)-n) {
 		return Record{}, fmt.Errorf("malformed: its topic is longer than its body of %d bytes", len(body))

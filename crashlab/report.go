@@ -14,7 +14,7 @@ import (
 // the outcome with the model.
 type Report struct {
 	Date      time.Time `json:"date"`
-	Commit    string    `json:"commit"` // the commit that the processes were built from; ends in "+dirty" if the source had changes
+	Commit    string    `json:"commit"` // the processes' source; ends in "+dirty" if it had uncommitted changes
 	Database  string    `json:"database"`
 	Transport string    `json:"transport"`
 	CPUs      int       `json:"cpus"`

@@ -105,7 +105,8 @@ func (r Result) Reason() string {
 		return "The crash undid the effect, so the next copy was the first to count."
 	case r.Deliveries == 1:
 		return "The message was delivered once, so nothing had to be recognised."
-	case r.Consumer == NoDedup || r.Consumer == AckFirst || consumerDied && r.Deliveries == 2 && r.ConsumerCrash == BeforeEffect:
+	case r.Consumer == NoDedup || r.Consumer == AckFirst ||
+		consumerDied && r.Deliveries == 2 && r.ConsumerCrash == BeforeEffect:
 		return "The crash came before the effect, so the next copy was the first to count."
 	case r.Consumer == Inbox:
 		return "The inbox stopped every copy that came after the effect."
@@ -120,7 +121,8 @@ var Header = strings.Split("producer,producer_crash,consumer,consumer_crash,effe
 
 // Row returns the result as a row of CSV.
 func (r Result) Row() []string {
-	verdict, digit := r.Verdict(), map[bool]string{false: "0", true: "1"}
+	verdict := r.Verdict()
+	digit := map[bool]string{false: "0", true: "1"}
 	return append(r.Values(), strconv.Itoa(r.Publications), strconv.Itoa(r.Deliveries), strconv.Itoa(r.Effects),
 		digit[verdict == LostIntent], digit[verdict == LostEffect], string(verdict), strconv.Itoa(len(r.Steps)))
 }

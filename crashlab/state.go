@@ -79,7 +79,8 @@ func (s *State) stepProducer() {
 		s.next, crash = Commit, BeforeCommit
 
 	case Commit:
-		s.Order, s.Pending = true, s.Producer == Outbox
+		s.Order = true
+		s.Pending = s.Producer == Outbox
 		s.setEvent("Database", "Commits the order. Its message is only in memory.")
 		if s.Pending {
 			s.setEvent("Database", "Commits the order and its message, together.")

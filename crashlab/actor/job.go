@@ -81,7 +81,10 @@ func run[Tx any](ctx context.Context, job Job, open func(context.Context, string
 
 // NewDelivery returns the outbox of a producer or the inbox of a consumer.
 func NewDelivery[Tx any](ctx context.Context, job Job, db Database[Tx]) (*delivery.Delivery[Tx], error) {
-	o := delivery.Options{Consumer: Name(job.Role, job.Number), Lease: leaseDuration, Poll: pollInterval, Backoff: pollInterval, Workers: 1, Keep: -1}
+	o := delivery.Options{
+		Consumer: Name(job.Role, job.Number),
+		Lease:    leaseDuration, Poll: pollInterval, Backoff: pollInterval, Workers: 1, Keep: -1,
+	}
 	o.FireAndForget = !job.Sync
 	d, err := delivery.New(db, o)
 	if err != nil {

@@ -56,7 +56,10 @@ func newChoices() []selector {
 		{Name: "producer_crash", Legend: "Producer dies", Options: []option{
 			{modelValue: crashlab.NoCrash, Label: "Never", Note: "It works to the end."},
 			{modelValue: crashlab.BeforeCommit, Label: "Before commit", Note: "Nothing is stored, and the caller tries again."},
-			{modelValue: crashlab.AfterCommit, Label: "Before publish", Note: "The order is stored, and its message is not out."},
+			{
+				modelValue: crashlab.AfterCommit, Label: "Before publish",
+				Note: "The order is stored, and its message is not out.",
+			},
 			{modelValue: crashlab.AfterPublish, Label: "After publish", Note: "The message is out, and nothing stored says so."},
 		}},
 		{Name: "consumer_crash", Legend: "Consumer dies", Off: "Nothing is delivered.", Options: []option{
@@ -88,7 +91,8 @@ func newChoices() []selector {
 		if chosen >= 0 {
 			set.Note = set.Options[chosen].Note
 		} else {
-			chosen, set.Note = 0, set.Off
+			chosen = 0
+			set.Note = set.Off
 		}
 		set.Options[chosen].Checked = true
 	}

@@ -201,7 +201,8 @@ func intern[T any](b *dataBuilder, list *[]T, key any, newValue func() T) int {
 	index, ok := b.indexes[key]
 	if !ok {
 		index = len(*list)
-		b.indexes[key], *list = index, append(*list, newValue())
+		*list = append(*list, newValue())
+		b.indexes[key] = index
 	}
 	return index
 }
@@ -246,11 +247,14 @@ func newSquare(c crashlab.Combination, runNumbers map[crashlab.Combination]int, 
 	s := square{Holds: holds}
 	for i, producer := range crashlab.Selectors[1].Values {
 		for j, consumer := range crashlab.Selectors[3].Values {
-			c.ProducerCrash, c.ConsumerCrash, c.Extra = producer, consumer, 0
+			c.ProducerCrash, c.ConsumerCrash = producer, consumer
+			c.Extra = 0
 			p := place{Run: runNumbers[c]}
 			c.Extra = crashlab.Example.Extra
 			r := crashlab.Run(c)
-			p.Effects, p.Class, p.Chosen = r.Effects, newAnswer(r).Class, c == crashlab.Example
+			p.Effects = r.Effects
+			p.Class = newAnswer(r).Class
+			p.Chosen = c == crashlab.Example
 			s.Places[i][j] = p
 		}
 	}

@@ -137,7 +137,8 @@ func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, er
 			r.Orders[i] = p.runOrder(ctx, o)
 			progressMu.Lock()
 			defer progressMu.Unlock()
-			if finished++; p.Progress != nil {
+			finished++
+			if p.Progress != nil {
 				p.Progress(finished, len(orders))
 			}
 			return nil
@@ -218,7 +219,10 @@ func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
 	} else {
 		err = errors.Join(err, readState(ctx, o, &got, events, databases, actor.OpenSQLite))
 	}
-	result.Publications, result.Deliveries, result.Effects, result.Verdict = got.Publications, got.Deliveries, got.Effects, got.Verdict()
+	result.Publications = got.Publications
+	result.Deliveries = got.Deliveries
+	result.Effects = got.Effects
+	result.Verdict = got.Verdict()
 	want := crashlab.State{
 		Combination: o.Combination, Order: o.want.Order, Pending: o.want.Pending,
 		Publications: o.want.Publications, Deliveries: o.want.Deliveries, Effects: o.want.Effects,
@@ -309,8 +313,11 @@ func readState[Tx any](ctx context.Context, o order, s *crashlab.State, events [
 		}
 		if role == actor.Consumer {
 			s.Effects += rows
-		} else if s.Order = rows > 0; rows > 1 {
-			return fmt.Errorf("the order was stored %d times", rows)
+		} else {
+			s.Order = rows > 0
+			if rows > 1 {
+				return fmt.Errorf("the order was stored %d times", rows)
+			}
 		}
 		queues, err := db.Status(ctx)
 		if err != nil {
