@@ -2,12 +2,12 @@ package abridge
 
 import "fmt"
 
-const shown = 20
+const shownItems = 20
 
-// List replaces the end of a long list with one item: its length in a format such as "%d more".
-func List(items []string, more string) []string {
-	if len(items) <= shown+1 {
+// List shortens a long list to its first 20 items and one item that counts the rest, in a format such as "%d more".
+func List(items []string, moreFormat string) []string {
+	if len(items) <= shownItems+1 {
 		return items
 	}
-	return append(items[:shown:shown], fmt.Sprintf(more, len(items)-shown))
+	return append(items[:shownItems:shownItems], fmt.Sprintf(moreFormat, len(items)-shownItems))
 }

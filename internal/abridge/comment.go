@@ -5,36 +5,36 @@ import (
 	"strings"
 )
 
-// commentSize is the most bytes of a [Comment]. GitHub refuses more than 65,536 characters, and a
+// maxCommentBytes limits the size of a [Comment]. GitHub refuses more than 65,536 characters, and a
 // workflow may add some of its own.
-const commentSize = 60_000
+const maxCommentBytes = 60_000
 
-// Comment returns Markdown that fits into a comment on a pull request: some findings, and then tables
-// folded under a title. What does not fit is cut from the end of each part, and the findings may take
-// half of the room.
+// Comment returns Markdown that fits into a comment on a pull request: the findings, and then the tables in a
+// collapsed section with the given title. The findings may take half of the space, and the tables share the rest
+// equally. Lines that do not fit are cut from the end of the findings and of each table.
 func Comment(findings, title string, tables ...string) string {
-	comment := lines(findings, commentSize/2)
+	comment := truncateLines(findings, maxCommentBytes/2)
 	if len(tables) == 0 {
 		return comment
 	}
-	room := (commentSize - len(comment)) / len(tables)
+	bytesPerTable := (maxCommentBytes - len(comment)) / len(tables)
 	var shown []string
 	for _, table := range tables {
-		shown = append(shown, lines(table, room))
+		shown = append(shown, truncateLines(table, bytesPerTable))
 	}
 	return fmt.Sprintf("%s\n<details><summary>%s</summary>\n\n%s\n</details>\n", comment, title, strings.Join(shown, "\n"))
 }
 
-// lines returns the whole lines of a text that fit into size bytes, and says how many it left out.
-func lines(text string, size int) string {
-	if len(text) <= size {
+// truncateLines returns the leading lines of text that fit into maxBytes, and a note on how many lines are left out.
+func truncateLines(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
 		return text
 	}
-	end := strings.LastIndexByte(text[:size], '\n') + 1
+	end := strings.LastIndexByte(text[:maxBytes], '\n') + 1
 	return fmt.Sprintf("%s\n%d more lines are left out. `--format json` has them all.\n", text[:end], strings.Count(text[end:], "\n"))
 }
 
-// Last returns the items with the dispensable ones at the end, where [Comment] cuts.
+// Last returns items with the dispensable ones moved to the end, where [Comment] cuts lines off first.
 func Last[T any](items []T, dispensable func(T) bool) []T {
 	var first, last []T
 	for _, item := range items {

@@ -1,2 +1,2 @@
-// Package abridge shortens the lists in messages, which are as long as the input.
+// Package abridge shortens lists in a command's output, which would otherwise grow with the size of the input.
 package abridge

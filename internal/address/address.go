@@ -7,8 +7,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// Of returns the IP address of the peer at the other end of a connection. Of an IPv6 address it
-// returns the first 56 bits: one customer may have all addresses that begin so.
+// Of returns the IP address of the peer at the other end of c. For IPv6 it returns only the /56 prefix, because one
+// customer of a provider may own all addresses with that prefix.
 func Of(c network.Conn) string {
 	ip, err := manet.ToIP(c.RemoteMultiaddr())
 	switch {

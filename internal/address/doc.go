@@ -1,3 +1,3 @@
-// Package address returns where a peer is, so that one with many identities gets no more than
-// another with one.
+// Package address returns a peer's IP address as a key for limits, so that a host with many peer IDs gets no larger
+// share than a host with one.
 package address

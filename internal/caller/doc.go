@@ -1,3 +1,3 @@
-// Package caller marks a context with the part of a relay that runs a stage. A stage that publishes must not
-// wait for the queue that it empties itself.
+// Package caller marks a context with the part of a relay that is running a stage (see relay.Stage). The relay needs
+// to know this when a stage publishes, because the stage must not wait for room in a queue that it drains itself.
 package caller

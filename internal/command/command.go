@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-const grace = 10 * time.Second // between the interrupt and the kill
+const killDelay = 10 * time.Second // between the interrupt and the kill
 
 // An Error is the failure of a program.
 type Error struct {
-	Args   []string // with the program
+	Args   []string // the program and its arguments
 	Err    error    // an *exec.ExitError if the program has run
 	Stderr string
 }
@@ -29,7 +29,7 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Output runs args[0] in dir, with env added to the environment, and returns its standard output,
-// also if it fails. The error is that of ctx if ctx has ended, and otherwise an *Error.
+// even if the program fails. The error is ctx.Err() if ctx has ended, and otherwise an *Error.
 func Output(ctx context.Context, dir string, env []string, args ...string) ([]byte, error) {
 	var out bytes.Buffer
 	err := Run(ctx, &out, dir, env, args...)
@@ -41,10 +41,10 @@ func Run(ctx context.Context, stdout io.Writer, dir string, env []string, args .
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), env...)
-	if runtime.GOOS != "windows" { // which can only kill
+	if runtime.GOOS != "windows" { // Windows can kill a process, but not interrupt it
 		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	}
-	cmd.WaitDelay = grace
+	cmd.WaitDelay = killDelay
 	var stderr strings.Builder
 	cmd.Stdout = stdout
 	cmd.Stderr = &stderr
@@ -58,7 +58,7 @@ func Run(ctx context.Context, stdout io.Writer, dir string, env []string, args .
 	return nil
 }
 
-// Text is [Output] without the white space around it, and "" after an error.
+// Text is like [Output], but trims the white space around the output. After an error it returns "".
 func Text(ctx context.Context, dir string, env []string, args ...string) (string, error) {
 	out, err := Output(ctx, dir, env, args...)
 	if err != nil {

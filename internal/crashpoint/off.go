@@ -2,7 +2,7 @@
 
 package crashpoint
 
-// Enabled reports whether this build ends at points.
+// Enabled reports whether this build can kill the process at crash points.
 const Enabled = false
 
 // Pass does nothing in this build.

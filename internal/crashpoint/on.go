@@ -11,21 +11,21 @@ import (
 	"syscall"
 )
 
-// Enabled reports whether this build ends at points.
+// Enabled reports whether this build can kill the process at crash points.
 const Enabled = true
 
 var (
-	last   = fromEnvironment()
-	passes atomic.Int64 // of the point last.name
+	target       = targetFromEnv()
+	targetPasses atomic.Int64 // calls of Pass with target.name so far
 )
 
 type point struct {
 	name string
-	pass int64
+	pass int64 // which call of Pass with this name kills the process, counted from 1
 }
 
-// fromEnvironment returns the point that Variable names, the zero point if it is not set.
-func fromEnvironment() point {
+// targetFromEnv returns the point that Variable names, or the zero point if the variable is not set.
+func targetFromEnv() point {
 	value := os.Getenv(Variable)
 	if value == "" {
 		return point{}
@@ -38,9 +38,9 @@ func fromEnvironment() point {
 	return point{name: name, pass: pass}
 }
 
-// Pass ends the process if this is the pass of the point at which it should.
+// Pass counts one pass through the named point. It kills the process if [Variable] names this point and this pass.
 func Pass(name string) {
-	if name != last.name || passes.Add(1) != last.pass {
+	if name != target.name || targetPasses.Add(1) != target.pass {
 		return
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)

@@ -22,11 +22,13 @@ import (
 // Await waits until the host's identify response has all protocols that the host handles.
 func Await(ctx context.Context, h host.Host) error {
 	for tick := time.Tick(time.Millisecond); ; {
-		named, err := protocols(h)
+		advertised, err := advertisedProtocols(h)
 		if err != nil {
 			return fmt.Errorf("read own identify response: %w", err)
 		}
-		if !slices.ContainsFunc(h.Mux().Protocols(), func(p protocol.ID) bool { return !slices.Contains(named, string(p)) }) {
+		if !slices.ContainsFunc(h.Mux().Protocols(), func(p protocol.ID) bool {
+			return !slices.Contains(advertised, string(p))
+		}) {
 			return nil
 		}
 		select {
@@ -37,16 +39,16 @@ func Await(ctx context.Context, h host.Host) error {
 	}
 }
 
-// protocols asks the host's identify handler as a peer would: the snapshot is not exported,
-// and a host cannot dial itself.
-func protocols(h host.Host) ([]string, error) {
+// advertisedProtocols returns the protocols in h's identify response. It calls the identify handler with a fake
+// stream, because go-libp2p does not export its snapshot of the protocols, and a host cannot dial itself.
+func advertisedProtocols(h host.Host) ([]string, error) {
 	var response bytes.Buffer
-	s := &ownStream{in: strings.NewReader("\x13/multistream/1.0.0\n\x0f" + identify.ID + "\n"), out: &response}
+	s := &fakeStream{in: strings.NewReader("\x13/multistream/1.0.0\n\x0f" + identify.ID + "\n"), out: &response}
 	p, handle, err := h.Mux().Negotiate(s)
 	if err != nil {
 		return nil, err
 	}
-	response.Reset() // of the negotiation
+	response.Reset() // discards what Negotiate has written
 	if err := handle(p, s); err != nil {
 		return nil, err
 	}
@@ -55,23 +57,23 @@ func protocols(h host.Host) ([]string, error) {
 	return m.GetProtocols(), err
 }
 
-// ownStream has the methods of a stream that the identify handler calls.
-type ownStream struct {
+// fakeStream implements only those methods of network.Stream that the identify handler calls.
+type fakeStream struct {
 	network.Stream
 	in  io.Reader
 	out io.Writer
 }
 
-func (s *ownStream) Read(b []byte) (int, error)  { return s.in.Read(b) }
-func (s *ownStream) Write(b []byte) (int, error) { return s.out.Write(b) }
-func (*ownStream) Close() error                  { return nil }
-func (*ownStream) Scope() network.StreamScope    { return &network.NullScope{} }
-func (*ownStream) Conn() network.Conn            { return ownConn{} }
+func (s *fakeStream) Read(b []byte) (int, error)  { return s.in.Read(b) }
+func (s *fakeStream) Write(b []byte) (int, error) { return s.out.Write(b) }
+func (*fakeStream) Close() error                  { return nil }
+func (*fakeStream) Scope() network.StreamScope    { return &network.NullScope{} }
+func (*fakeStream) Conn() network.Conn            { return fakeConn{} }
 
-type ownConn struct{ network.Conn }
+type fakeConn struct{ network.Conn }
 
-var ownAddress = multiaddr.StringCast("/ip4/127.0.0.1")
+var loopbackAddr = multiaddr.StringCast("/ip4/127.0.0.1")
 
-func (ownConn) RemotePeer() peer.ID                  { return "" }
-func (ownConn) LocalMultiaddr() multiaddr.Multiaddr  { return ownAddress }
-func (ownConn) RemoteMultiaddr() multiaddr.Multiaddr { return ownAddress }
+func (fakeConn) RemotePeer() peer.ID                  { return "" }
+func (fakeConn) LocalMultiaddr() multiaddr.Multiaddr  { return loopbackAddr }
+func (fakeConn) RemoteMultiaddr() multiaddr.Multiaddr { return loopbackAddr }

@@ -21,7 +21,7 @@ func TestAwait(t *testing.T) {
 	const late = "/test/late"
 	// A protocol of which identify is not told is missing from its snapshot.
 	h.Mux().AddHandler(late, nil)
-	named, err := protocols(h)
+	named, err := advertisedProtocols(h)
 	if err != nil || len(named) == 0 {
 		t.Fatalf("identified protocols: %q, %v", named, err)
 	}
@@ -30,7 +30,7 @@ func TestAwait(t *testing.T) {
 	if err = Await(brief, h); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
-	if named, _ = protocols(h); err == nil && !slices.Contains(named, late) {
+	if named, _ = advertisedProtocols(h); err == nil && !slices.Contains(named, late) {
 		t.Fatalf("the wait ended while the response has only %q", named)
 	}
 
@@ -38,7 +38,7 @@ func TestAwait(t *testing.T) {
 	if err := Await(t.Context(), h); err != nil {
 		t.Fatal(err)
 	}
-	if named, _ = protocols(h); !slices.Contains(named, late) {
+	if named, _ = advertisedProtocols(h); !slices.Contains(named, late) {
 		t.Errorf("the response has %q, want %s too", named, late)
 	}
 }

@@ -1,4 +1,4 @@
-// Package identity tells messages apart also if their hashes collide. [message.WakuSHA256] joins
-// pubsub topic, payload, content topic and meta without their lengths, so messages with one
-// hash differ only in where these fields end. The length of meta follows from the others.
+// Package identity tells messages apart even if their hashes collide. [message.WakuSHA256] concatenates
+// pubsub topic, payload, content topic and meta without their lengths, so messages with the same hash differ only in
+// where these fields end. An [ID] therefore adds the first three lengths. The length of meta follows from them.
 package identity

@@ -5,13 +5,13 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// An ID is equal for two messages only if they are the same.
+// An ID identifies a message. Two messages have equal IDs only if they are the same.
 type ID struct {
-	Hash                         message.Hash
-	topic, payload, contentTopic uint32 // lengths
+	Hash                                  message.Hash
+	topicLen, payloadLen, contentTopicLen uint32
 }
 
-// Of returns the ID of a message with this hash on a pubsub topic.
+// Of returns the ID of m, given its hash and its pubsub topic.
 func Of(hash message.Hash, topic string, m *pb.WakuMessage) ID {
 	return ID{hash, uint32(len(topic)), uint32(len(m.GetPayload())), uint32(len(m.GetContentTopic()))}
 }

@@ -7,18 +7,19 @@ import (
 	"time"
 )
 
-// WithContextError returns the error of a call, which also wraps ctx's error if ctx has ended. Streams and
-// drivers report a cancellation in their own words, and context.Cause need not wrap that error either.
+// WithContextError returns err, the error of a call that was given ctx. If ctx has ended, the result also wraps
+// ctx.Err(). Streams and drivers report a cancellation with errors of their own, and context.Cause need not wrap
+// ctx.Err() either.
 func WithContextError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	ended := ctx.Err()
-	if deadline, ok := ctx.Deadline(); ended == nil && ok && !time.Now().Before(deadline) {
-		ended = context.DeadlineExceeded // the timer of a stream with the same deadline has fired first
+	ctxErr := ctx.Err()
+	if deadline, ok := ctx.Deadline(); ctxErr == nil && ok && !time.Now().Before(deadline) {
+		ctxErr = context.DeadlineExceeded // a stream with the same deadline has timed out just before ctx
 	}
-	if ended == nil || errors.Is(err, ended) {
+	if ctxErr == nil || errors.Is(err, ctxErr) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", ended, err)
+	return fmt.Errorf("%w: %w", ctxErr, err)
 }

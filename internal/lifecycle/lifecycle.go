@@ -9,7 +9,7 @@ import (
 // ErrStarted is the error of a second Run, and of a Run after Close.
 var ErrStarted = errors.New("has run or was closed before")
 
-// State is how far a part has come.
+// State is the phase of a component's life.
 type State uint8
 
 const (
@@ -20,22 +20,22 @@ const (
 	Stopped               // Run has returned, or Close was called before it
 )
 
-// Life is the state of one part. Its methods may be called from several goroutines.
+// Life tracks the Run and Close methods of a component that runs once. It is safe for concurrent use.
 type Life struct {
 	ready chan struct{} // closed by SetReady
-	done  chan struct{} // closed when the part has stopped
+	done  chan struct{} // closed when the component has stopped
 
 	mu      sync.Mutex
 	started bool            // Start was called, or Stop before it
-	ctx     context.Context // Run's; nil before Start
+	ctx     context.Context // the context that Start returned; nil before Start
 	cancel  context.CancelFunc
 }
 
-// New returns the Life of a part that has not run.
+// New returns the Life of a component that has not run.
 func New() *Life { return &Life{ready: make(chan struct{}), done: make(chan struct{})} }
 
-// Start begins Run. The context it returns ends with ctx and with Stop; Run calls
-// end as the last thing it does. The error is ErrStarted.
+// Start is called at the beginning of Run. The context that it returns ends when ctx ends or Stop is called. Run must
+// call end as the last thing it does. If Start or Stop was called before, Start returns ErrStarted.
 func (l *Life) Start(ctx context.Context) (running context.Context, end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,10 +50,10 @@ func (l *Life) Start(ctx context.Context) (running context.Context, end func(), 
 // SetReady closes Ready's channel. Run calls it once at most.
 func (l *Life) SetReady() { close(l.ready) }
 
-// Ready returns a channel that SetReady closes. It stays open if Run fails before.
+// Ready returns a channel that SetReady closes. The channel stays open if Run fails before it calls SetReady.
 func (l *Life) Ready() <-chan struct{} { return l.ready }
 
-// Stop ends the context of Run and does not wait for it. Before Start it keeps Run
+// Stop cancels the context of Run and does not wait for Run to return. If it is called before Start, it keeps Run
 // from starting.
 func (l *Life) Stop() {
 	l.mu.Lock()
@@ -67,30 +67,30 @@ func (l *Life) Stop() {
 	}
 }
 
-// Close is Stop, and waits until Run has returned.
+// Close calls Stop and waits until Run has returned.
 func (l *Life) Close() {
 	l.Stop()
 	<-l.done
 }
 
-// State returns how far the part has come.
+// State returns the component's current state.
 func (l *Life) State() State {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case closed(l.done):
+	case isClosed(l.done):
 		return Stopped
 	case !l.started:
 		return Idle
 	case l.ctx.Err() != nil:
 		return Stopping
-	case closed(l.ready):
+	case isClosed(l.ready):
 		return Running
 	}
 	return Starting
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

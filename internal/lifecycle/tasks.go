@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Tasks is work that a part does beside its Run, and ends when it stops. The zero value is ready for
-// use, and its methods may be called from several goroutines.
+// Tasks tracks the background work that a component does besides its Run method, and ends that work when the
+// component stops. The zero value is ready for use. It is safe for concurrent use.
 type Tasks[K comparable] struct {
 	mu      sync.Mutex
 	stopped bool
@@ -14,16 +14,16 @@ type Tasks[K comparable] struct {
 	running sync.WaitGroup
 }
 
-// Start begins a task, unless Stop was called. The context it returns ends with ctx, with Stop, and
-// with the next task of the same key. The task calls end as the last thing it does.
+// Start registers a task. The context that it returns ends when ctx ends, Stop is called, or another task starts with
+// the same key. The task must call end as the last thing it does. After Stop, ok is false and the task must not run.
 func (t *Tasks[K]) Start(ctx context.Context, key K) (running context.Context, end func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.stopped {
 		return nil, nil, false
 	}
-	if earlier := t.cancels[key]; earlier != nil {
-		(*earlier)()
+	if cancelEarlier := t.cancels[key]; cancelEarlier != nil {
+		(*cancelEarlier)()
 	}
 	if t.cancels == nil {
 		t.cancels = make(map[K]*context.CancelFunc)
@@ -45,7 +45,7 @@ func (t *Tasks[K]) Start(ctx context.Context, key K) (running context.Context, e
 // Wait waits until all tasks have ended.
 func (t *Tasks[K]) Wait() { t.running.Wait() }
 
-// Stop ends the contexts of all tasks, lets no other start, and waits for them.
+// Stop cancels the contexts of all tasks, keeps new tasks from starting, and waits until all have ended.
 func (t *Tasks[K]) Stop() {
 	t.mu.Lock()
 	t.stopped = true

@@ -20,8 +20,8 @@ func TestTasks(t *testing.T) {
 		stopped := make(chan struct{})
 		go func() { tasks.Stop(); close(stopped) }()
 		synctest.Wait()
-		if next.Err() == nil || closed(stopped) {
-			t.Errorf("context: %v; Stop has returned: %v, want it to cancel and wait", next.Err(), closed(stopped))
+		if next.Err() == nil || isClosed(stopped) {
+			t.Errorf("context: %v; Stop has returned: %v, want it to cancel and wait", next.Err(), isClosed(stopped))
 		}
 		endNext()
 		<-stopped

@@ -2,13 +2,13 @@ package lists
 
 import "slices"
 
-// Among returns the elements that a second list has too.
+// Among returns the elements of all that are also in others.
 func Among[T comparable](all, others []T) []T {
 	isOther := setOf(others)
 	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !isOther[v] })
 }
 
-// Except returns the elements that a second list lacks.
+// Except returns the elements of all that are not in others.
 func Except[T comparable](all, others []T) []T {
 	isOther := setOf(others)
 	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return isOther[v] })

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A Field is the name of an option, such as "Waku.Shards". The arguments of an error name other
-// options by this type.
+// A Field is the name of an option, such as "Waku.Shards". Where the text of an error mentions another option, pass
+// that option to [Errorf] as a Field, so that [Error.Problem] can replace the name.
 type Field string
 
 // At returns the Field for one element of a list.
@@ -16,8 +16,8 @@ func At(list Field, i int) Field { return Field(fmt.Sprintf("%s[%d]", list, i)) 
 
 // An Error says what is wrong with one option.
 type Error struct {
-	Scope string // begins the text: "node: options"
-	Field Field  // without an index
+	Scope string // the prefix of the error's text, such as "node: options"
+	Field Field  // the invalid option, without the index that At adds
 
 	format string
 	args   []any
@@ -41,7 +41,8 @@ func Reporter(errs *[]error, scope string) func(field Field, format string, args
 func (e *Error) Error() string { return e.err.Error() }
 func (e *Error) Unwrap() error { return e.err }
 
-// Problem returns the text after the field. Other options in it are replaced by their entries in names.
+// Problem returns the error's text without the scope and the field. If the text mentions other options, each is
+// replaced by its entry in names, if it has one.
 func (e *Error) Problem(names map[Field]string) string {
 	args := slices.Clone(e.args)
 	for i, arg := range args {

@@ -11,24 +11,24 @@ import (
 	"strconv"
 )
 
-// installed matches the servers that Debian installs.
-const installed = "/usr/lib/postgresql/*/bin/initdb"
+// debianInitdbGlob matches the initdb program of each PostgreSQL version that Debian has installed.
+const debianInitdbGlob = "/usr/lib/postgresql/*/bin/initdb"
 
 // Find returns the folder with the programs of the newest installed server.
 func Find() (string, error) {
 	if runtime.GOOS == "windows" {
 		return "", errors.New("a private PostgreSQL server is not supported on Windows: choose another --database, or use WSL")
 	}
-	found, _ := filepath.Glob(installed) // its error is of the pattern
-	newest, at := -1, ""
+	found, _ := filepath.Glob(debianInitdbGlob) // Glob fails only for a malformed pattern
+	newestVersion, newestDir := -1, ""
 	for _, f := range found {
 		bin := filepath.Dir(f)
-		if v, err := strconv.Atoi(filepath.Base(filepath.Dir(bin))); err == nil && v > newest {
-			newest, at = v, bin
+		if v, err := strconv.Atoi(filepath.Base(filepath.Dir(bin))); err == nil && v > newestVersion {
+			newestVersion, newestDir = v, bin
 		}
 	}
-	if at != "" {
-		return at, nil
+	if newestDir != "" {
+		return newestDir, nil
 	}
 	if f, err := exec.LookPath("initdb"); err == nil {
 		return filepath.Dir(f), nil
@@ -39,8 +39,9 @@ func Find() (string, error) {
 // account identifies the user that a server runs as.
 type account struct{ uid, gid uint32 }
 
-// owner returns the user for a server: nil for that of this process, unless that is root.
-func owner() (*account, error) {
+// serverAccount returns the user that a server should run as. Unless this process is root, it returns nil, which
+// means the user of this process.
+func serverAccount() (*account, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
 	}
@@ -49,9 +50,9 @@ func owner() (*account, error) {
 		if err != nil {
 			continue
 		}
-		uid, errUID := strconv.ParseUint(u.Uid, 10, 32)
-		gid, errGID := strconv.ParseUint(u.Gid, 10, 32)
-		if err := errors.Join(errUID, errGID); err != nil {
+		uid, uidErr := strconv.ParseUint(u.Uid, 10, 32)
+		gid, gidErr := strconv.ParseUint(u.Gid, 10, 32)
+		if err := errors.Join(uidErr, gidErr); err != nil {
 			return nil, fmt.Errorf("user %s: %w", name, err)
 		}
 		return &account{uid: uint32(uid), gid: uint32(gid)}, nil
@@ -59,6 +60,6 @@ func owner() (*account, error) {
 	return nil, errors.New("PostgreSQL refuses to run as root, and there is no user postgres or nobody")
 }
 
-// limitCPUs keeps a process on n of the processors that this process may use, or all of them if
-// there are fewer.
+// limitCPUs restricts the process pid to n of the processors that this process may use, or to all of them if
+// there are fewer. Only Linux implements it.
 var limitCPUs = func(pid, n int) error { return errors.ErrUnsupported }

@@ -7,19 +7,20 @@ import (
 )
 
 func init() {
-	all := attributes
+	unixAttributes := attributes
 	attributes = func(owner *account) *syscall.SysProcAttr {
-		a := all(owner)
-		a.Pdeathsig = syscall.SIGQUIT // when the thread that started it dies, which is with the process
+		a := unixAttributes(owner)
+		// The server gets this signal when the thread that started it ends, which happens when this process ends.
+		a.Pdeathsig = syscall.SIGQUIT
 		return a
 	}
 	limitCPUs = func(pid, n int) error {
-		var ours, limited unix.CPUSet
-		if err := unix.SchedGetaffinity(0, &ours); err != nil {
+		var allowed, limited unix.CPUSet
+		if err := unix.SchedGetaffinity(0, &allowed); err != nil {
 			return err
 		}
-		for cpu := 0; limited.Count() < min(n, ours.Count()); cpu++ {
-			if ours.IsSet(cpu) {
+		for cpu := 0; limited.Count() < min(n, allowed.Count()); cpu++ {
+			if allowed.IsSet(cpu) {
 				limited.Set(cpu)
 			}
 		}

@@ -26,39 +26,39 @@ type Options struct {
 	Sync   bool   // whether the server fsyncs
 	Folder string // where the server's own folder is made; "": the directory for temporary files
 	CPUs   int    // processors that the server may use, on Linux; 0: all
-	Port   int    // of 127.0.0.1, on which the server listens beside its socket; 0: none
+	Port   int    // TCP port on 127.0.0.1 that the server listens on, in addition to its socket; 0: none
 
-	// Template is a folder that the first server creates, and that later ones copy in a fraction of the time that
-	// initdb takes. They share its password. "": none.
+	// Template is a folder in which the first server saves the output of initdb. Later servers copy it, which takes a
+	// fraction of the time of initdb. All these servers have the same password. "": no template.
 	Template string
 }
 
-// role owns the databases.
+// role is the PostgreSQL role that owns the databases.
 const role = "msgpath"
 
-// passwordFile in a server's folder has the password of role.
+// passwordFile is the file in a server's folder that holds the role's password.
 const passwordFile = "password"
 
-// longestSocket is the name of the socket of a server with the highest port.
-const longestSocket = ".s.PGSQL.65535"
+// longestSocketName is the name of the Unix socket of a server with the highest port number.
+const longestSocketName = ".s.PGSQL.65535"
 
-// startTimeout bounds the wait for a server to answer or to end.
-const startTimeout = time.Minute
+// startStopTimeout limits the wait for a server to accept connections or to exit.
+const startStopTimeout = time.Minute
 
 // Server is one PostgreSQL server. Only URL, Create, Dir, Command and WriteFile are safe for concurrent use.
 type Server struct {
-	options  Options
-	binaries string   // folder
-	dir      string   // data, log
-	sockets  string   // folder of the socket; inside dir, unless that path is too long
-	owner    *account // user of the server; nil: that of this process
-	password string
+	options   Options
+	binDir    string   // holds PostgreSQL's programs
+	dir       string   // the server's own folder, with its data and its log
+	socketDir string   // holds the Unix socket; inside dir, unless that path is too long
+	owner     *account // the user that the server runs as; nil: the user of this process
+	password  string
 
 	process *os.Process
-	ended   chan struct{} // closed when the process and all that it has started have ended
+	ended   chan struct{} // closed when the server's main process and all its children have exited
 }
 
-// Launch starts a new server in a new folder and returns when it answers.
+// Launch starts a new server in a new folder and returns when the server accepts connections.
 func (o Options) Launch(ctx context.Context) (*Server, error) {
 	s, err := o.prepare(ctx)
 	if err == nil {
@@ -70,45 +70,46 @@ func (o Options) Launch(ctx context.Context) (*Server, error) {
 	return s, nil
 }
 
-// prepare returns a server that has never run. After an error the caller closes it too.
+// prepare creates a server's folders and data directory, but does not start it. The caller must close the returned
+// server even after an error.
 func (o Options) prepare(ctx context.Context) (*Server, error) {
 	s := &Server{options: o, password: rand.Text()}
 	var err error
-	if s.binaries, err = Find(); err != nil {
+	if s.binDir, err = Find(); err != nil {
 		return s, err
 	}
-	if s.owner, err = owner(); err != nil {
+	if s.owner, err = serverAccount(); err != nil {
 		return s, err
 	}
 	if s.dir, err = os.MkdirTemp(o.Folder, "msgpath-postgres-"); err != nil {
 		return s, err
 	}
-	if s.sockets, err = socketdir.Make(s.dir, longestSocket); err != nil {
+	if s.socketDir, err = socketdir.Make(s.dir, longestSocketName); err != nil {
 		return s, err
 	}
-	if err := errors.Join(s.chown(s.sockets), s.chown(s.dir)); err != nil {
+	if err := errors.Join(s.chown(s.socketDir), s.chown(s.dir)); err != nil {
 		return s, err
 	}
 	if o.Template == "" {
-		return s, s.initialise(ctx)
+		return s, s.initdb(ctx)
 	}
-	if found, err := s.fromTemplate(); found || err != nil {
+	if found, err := s.copyFromTemplate(); found || err != nil {
 		return s, err
 	}
-	if err := s.initialise(ctx); err != nil {
+	if err := s.initdb(ctx); err != nil {
 		return s, err
 	}
-	return s, s.keepTemplate()
+	return s, s.saveTemplate()
 }
 
-func (s *Server) initialise(ctx context.Context) error {
-	secret := filepath.Join(s.dir, passwordFile)
-	if err := s.WriteFile(secret, s.password); err != nil {
+func (s *Server) initdb(ctx context.Context) error {
+	passwordPath := filepath.Join(s.dir, passwordFile)
+	if err := s.WriteFile(passwordPath, s.password); err != nil {
 		return err
 	}
-	initdb := s.command(ctx, "initdb", "--pgdata="+s.Data(), "--username="+role, "--pwfile="+secret,
+	cmd := s.postgresCommand(ctx, "initdb", "--pgdata="+s.Data(), "--username="+role, "--pwfile="+passwordPath,
 		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync")
-	if out, err := initdb.CombinedOutput(); err != nil {
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
 	return nil
@@ -120,27 +121,28 @@ func (s *Server) Dir() string { return s.dir }
 // Data returns PostgreSQL's data directory.
 func (s *Server) Data() string { return filepath.Join(s.dir, "data") }
 
-func (s *Server) log() string { return filepath.Join(s.dir, "log") }
+func (s *Server) logPath() string { return filepath.Join(s.dir, "log") }
 
-// command returns one of PostgreSQL's programs, to run as the server's user.
-func (s *Server) command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	return s.Command(ctx, filepath.Join(s.binaries, name), args...)
+// postgresCommand is like Command, for one of PostgreSQL's own programs.
+func (s *Server) postgresCommand(ctx context.Context, name string, args ...string) *exec.Cmd {
+	return s.Command(ctx, filepath.Join(s.binDir, name), args...)
 }
 
-// Command returns a program to run as the server's user, in its folder.
+// Command returns a command that runs the program at path as the server's user, in the server's folder.
 func (s *Server) Command(ctx context.Context, path string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH"), "TZ=UTC"}
 	cmd.SysProcAttr = attributes(s.owner)
-	procgroup.Isolate(cmd)                                                              // Ctrl-C reaches this process alone, which then stops the server
-	cmd.Cancel = func() error { return procgroup.Signal(cmd.Process, syscall.SIGKILL) } // and what it has started
+	// Ctrl-C must reach only this process, which then stops the server.
+	procgroup.Isolate(cmd)
+	cmd.Cancel = func() error { return procgroup.Signal(cmd.Process, syscall.SIGKILL) } // also kills cmd's children
 	return cmd
 }
 
-// Start starts the server again after Stop or End, and returns when it answers.
+// Start starts the server again after Stop or End, and returns when it accepts connections.
 func (s *Server) Start(ctx context.Context) error {
-	log, err := os.OpenFile(s.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(s.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
@@ -149,41 +151,42 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.options.Sync {
 		sync = "on"
 	}
-	args := []string{"-D", s.Data(), "-k", s.sockets, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
+	args := []string{"-D", s.Data(), "-k", s.socketDir, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
 	if s.options.Port != 0 {
 		args = append(args, "-h", "127.0.0.1", "-p", strconv.Itoa(s.options.Port))
 	}
-	process := s.command(context.WithoutCancel(ctx), "postgres", args...)
+	process := s.postgresCommand(context.WithoutCancel(ctx), "postgres", args...)
 	process.Stdout, process.Stderr = log, log
-	alive, inherited, err := os.Pipe() // which all of the server's processes keep open
+	// All of the server's processes inherit pipeWriter, so pipeReader reaches EOF when the last of them has exited.
+	pipeReader, pipeWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	process.ExtraFiles = []*os.File{inherited}
+	process.ExtraFiles = []*os.File{pipeWriter}
 	err = process.Start()
-	_ = inherited.Close() // nothing was written
+	_ = pipeWriter.Close() // nothing was written
 	if err != nil {
-		return errors.Join(err, alive.Close())
+		return errors.Join(err, pipeReader.Close())
 	}
 	ended := make(chan struct{})
 	s.process, s.ended = process.Process, ended
 	go func() {
 		_ = process.Wait() // the log says how it ended
-		_, _ = io.Copy(io.Discard, alive)
-		_ = alive.Close()
+		_, _ = io.Copy(io.Discard, pipeReader)
+		_ = pipeReader.Close()
 		close(ended)
 	}()
-	if s.options.CPUs > 0 { // what it starts later inherits this
+	if s.options.CPUs > 0 { // the server's later child processes inherit the limit
 		if err := limitCPUs(s.process.Pid, s.options.CPUs); err != nil {
 			return fmt.Errorf("keep server on %d processors: %w", s.options.CPUs, err)
 		}
 	}
 
-	// Ask until it answers: not every version reports when it is ready.
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	// Poll until a connection succeeds, because not every PostgreSQL version reports when it is ready.
+	ctx, cancel := context.WithTimeout(ctx, startStopTimeout)
 	defer cancel()
-	ask := time.NewTicker(10 * time.Millisecond)
-	defer ask.Stop()
+	poll := time.NewTicker(10 * time.Millisecond)
+	defer poll.Stop()
 	for {
 		conn, err := pgx.Connect(ctx, s.URL())
 		if err == nil {
@@ -193,18 +196,18 @@ func (s *Server) Start(ctx context.Context) error {
 			return nil
 		}
 		select {
-		case <-ask.C:
+		case <-poll.C:
 		case <-s.ended:
-			return fmt.Errorf("server ended:\n%s", s.tail())
+			return fmt.Errorf("server ended:\n%s", s.logTail())
 		case <-ctx.Done():
-			return fmt.Errorf("wait for server: %w: %w\n%s", ctx.Err(), err, s.tail())
+			return fmt.Errorf("wait for server: %w: %w\n%s", ctx.Err(), err, s.logTail())
 		}
 	}
 }
 
-// tail returns the end of the server's log.
-func (s *Server) tail() []byte {
-	text, _ := os.ReadFile(s.log())
+// logTail returns the end of the server's log.
+func (s *Server) logTail() []byte {
+	text, _ := os.ReadFile(s.logPath())
 	return bytes.TrimSpace(text[max(0, len(text)-2000):])
 }
 
@@ -214,7 +217,7 @@ func (s *Server) URL() string { return s.url("postgres") }
 func (s *Server) url(database string) string {
 	u := url.URL{
 		Scheme: "postgres", User: url.UserPassword(role, s.password), Path: "/" + database,
-		RawQuery: url.Values{"host": {s.sockets}}.Encode(),
+		RawQuery: url.Values{"host": {s.socketDir}}.Encode(),
 	}
 	if s.options.Port != 0 {
 		u.RawQuery += "&port=" + strconv.Itoa(s.options.Port)
@@ -232,7 +235,8 @@ func (s *Server) Create(ctx context.Context) (string, error) {
 	create := "CREATE DATABASE " + pgx.Identifier{name}.Sanitize()
 	var major int
 	if _, err := fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major); err == nil && major >= 15 {
-		create += " STRATEGY FILE_COPY" // as before that version: cheaper than writing every page to the log
+		// FILE_COPY is what versions before 15 do. It is cheaper than writing every page to the write-ahead log.
+		create += " STRATEGY FILE_COPY"
 	}
 	_, err = conn.Exec(ctx, create)
 	if err = errors.Join(err, conn.Close(ctx)); err != nil {
@@ -241,7 +245,7 @@ func (s *Server) Create(ctx context.Context) (string, error) {
 	return s.url(name), nil
 }
 
-// Stop ends the server in order: it closes connections and rolls back open transactions.
+// Stop shuts the server down cleanly. The server closes its connections and rolls back open transactions.
 func (s *Server) Stop() error { return s.End(syscall.SIGINT) }
 
 // WriteFile writes a file that only the server's user can read.
@@ -260,20 +264,20 @@ func (s *Server) chown(name string) error {
 	return os.Chown(name, int(s.owner.uid), int(s.owner.gid))
 }
 
-// End sends the server's first process a signal, and returns when all its processes have ended.
-func (s *Server) End(how os.Signal) error {
+// End sends sig to the server's main process, and returns when all of the server's processes have exited.
+func (s *Server) End(sig os.Signal) error {
 	if s.ended == nil {
 		return nil
 	}
-	if err := s.process.Signal(how); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := s.process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("pgserver: stop: %w", err)
 	}
 	select {
 	case <-s.ended:
 		s.ended = nil
 		return nil
-	case <-time.After(startTimeout):
-		return fmt.Errorf("pgserver: stop: the server runs on after %v:\n%s", startTimeout, s.tail())
+	case <-time.After(startStopTimeout):
+		return fmt.Errorf("pgserver: stop: the server runs on after %v:\n%s", startStopTimeout, s.logTail())
 	}
 }
 
@@ -281,7 +285,7 @@ func (s *Server) End(how os.Signal) error {
 func (s *Server) Close() error {
 	err := s.End(syscall.SIGQUIT)
 	if s.dir != "" {
-		err = errors.Join(err, os.RemoveAll(s.sockets), os.RemoveAll(s.dir))
+		err = errors.Join(err, os.RemoveAll(s.socketDir), os.RemoveAll(s.dir))
 		s.dir = ""
 	}
 	return err

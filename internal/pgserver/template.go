@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 )
 
-// initialised is what initdb leaves in a server's folder, and what it was given.
-var initialised = []string{"data", passwordFile}
+// templateEntries are the entries of a server's folder that a template holds: initdb's output and its password file.
+var templateEntries = []string{"data", passwordFile}
 
-// fromTemplate fills the server's folder from Options.Template. It returns false if that does not exist yet.
-func (s *Server) fromTemplate() (bool, error) {
+// copyFromTemplate fills the server's folder from Options.Template. It returns false if there is no template yet.
+func (s *Server) copyFromTemplate() (bool, error) {
 	password, err := os.ReadFile(filepath.Join(s.options.Template, passwordFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -23,8 +23,9 @@ func (s *Server) fromTemplate() (bool, error) {
 	return true, copyCluster(s.dir, s.options.Template, s.owner)
 }
 
-// keepTemplate makes Options.Template of a server that has never run, unless another process has just done so.
-func (s *Server) keepTemplate() error {
+// saveTemplate creates Options.Template from the folder of s, which must never have run. It is not an error if another
+// process has just created the template.
+func (s *Server) saveTemplate() error {
 	partial, err := os.MkdirTemp(filepath.Dir(s.options.Template), "partial-")
 	if err != nil {
 		return err
@@ -39,7 +40,7 @@ func (s *Server) keepTemplate() error {
 	return nil
 }
 
-// copyCluster copies what is initialised, so that only owner can read it.
+// copyCluster copies templateEntries between two folders. Only owner can read the copies; nil means the current user.
 func copyCluster(to, from string, owner *account) error {
 	source := os.DirFS(from)
 	copyOne := func(name string, entry fs.DirEntry, err error) error {
@@ -49,8 +50,8 @@ func copyCluster(to, from string, owner *account) error {
 		target := filepath.Join(to, name)
 		if entry.IsDir() {
 			err = os.Mkdir(target, 0o700)
-		} else if content, failed := fs.ReadFile(source, name); failed != nil {
-			err = failed
+		} else if content, readErr := fs.ReadFile(source, name); readErr != nil {
+			err = readErr
 		} else {
 			err = os.WriteFile(target, content, 0o600)
 		}
@@ -59,7 +60,7 @@ func copyCluster(to, from string, owner *account) error {
 		}
 		return os.Chown(target, int(owner.uid), int(owner.gid))
 	}
-	for _, name := range initialised {
+	for _, name := range templateEntries {
 		if err := fs.WalkDir(source, name, copyOne); err != nil {
 			return err
 		}

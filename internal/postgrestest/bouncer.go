@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/internal/pgserver"
 )
 
-// findBouncer returns the program pgbouncer.
+// findBouncer returns the path of the program pgbouncer.
 func findBouncer() (string, error) {
 	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
 		if program, err := exec.LookPath(name); err == nil {
@@ -33,8 +33,8 @@ type bouncer struct {
 	ended   chan struct{}
 }
 
-// startBouncer starts a bouncer and returns when it listens. settings are further lines of its
-// configuration. The caller closes it before s.
+// startBouncer starts a bouncer for s and returns when it listens on address. settings are additional lines for its
+// configuration file. The caller must close the bouncer before it closes s.
 func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr, settings []string) (*bouncer, error) {
 	program, err := findBouncer()
 	if err != nil {
@@ -45,9 +45,9 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 		return nil, err
 	}
 
-	life, kill := context.WithCancel(context.WithoutCancel(ctx))
+	processCtx, kill := context.WithCancel(context.WithoutCancel(ctx))
 	b := &bouncer{address: address.String(), kill: kill, ended: make(chan struct{})}
-	process := s.Command(life, program, config)
+	process := s.Command(processCtx, program, config)
 	stderr, err := process.StderrPipe()
 	if err == nil {
 		err = process.Start()
@@ -56,7 +56,7 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 		kill()
 		return nil, err
 	}
-	var log strings.Builder // until it is up
+	var log strings.Builder // PgBouncer's output until it has started
 	up := make(chan struct{})
 	go func() {
 		defer close(b.ended)
@@ -67,9 +67,9 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 				break
 			}
 		}
-		for lines.Scan() { // it would block on a full pipe
+		for lines.Scan() { // keeps reading, because PgBouncer would block on a full pipe
 		}
-		_ = process.Wait() // it was killed, or the log says why it ended
+		_ = process.Wait() // PgBouncer was killed, or its log says why it exited
 	}()
 
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -86,11 +86,11 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 	return nil, fmt.Errorf("%w:\n%s", err, &log)
 }
 
-// configureBouncer writes the files of a bouncer into the server's folder, and returns its configuration's name.
+// configureBouncer writes a bouncer's files into the server's folder, and returns the path of the configuration file.
 func configureBouncer(s *pgserver.Server, port int, settings []string) (string, error) {
 	server, err := url.Parse(s.URL())
 	if err != nil {
-		return "", errors.Unwrap(err) // without the password
+		return "", errors.Unwrap(err) // the *url.Error would show the password
 	}
 	password, _ := server.User.Password()
 	config := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.ini", port))
@@ -116,11 +116,11 @@ pool_mode = transaction
 	return config, nil
 }
 
-// URL returns the URL through b of the database that has the URL direct on its server.
-func (b *bouncer) URL(direct string) (string, error) {
-	u, err := url.Parse(direct)
+// URL converts directURL, the URL of a database on the server, to a URL that reaches the same database through b.
+func (b *bouncer) URL(directURL string) (string, error) {
+	u, err := url.Parse(directURL)
 	if err != nil {
-		return "", errors.Unwrap(err) // without the password
+		return "", errors.Unwrap(err) // the *url.Error would show the password
 	}
 	u.Host, u.RawQuery = b.address, "sslmode=disable"
 	return u.String(), nil

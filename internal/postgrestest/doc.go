@@ -1,10 +1,9 @@
 // Package postgrestest gives tests PostgreSQL databases on servers from package pgserver.
 //
-// [Database] gives a test an empty database of its own on the one server of its
-// test binary, which starts when the first test asks and ends with [Main]. [Start]
-// gives a test a server of its own, to stop, kill and start. Both skip the test
-// where there is no PostgreSQL, and with MSGPATH_REQUIRE_POSTGRES=1 they fail it.
+// [Database] gives a test its own empty database on a server that all tests of the binary share. That server starts
+// on first use, and [Main] stops it. [Start] gives a test its own server, which the test may stop, kill and restart.
+// Both skip the test if PostgreSQL is not installed, or fail it if MSGPATH_REQUIRE_POSTGRES=1 is set.
 //
-// [Pooled] puts a PgBouncer before a database, on a loopback port with the same password. Its
-// variable is MSGPATH_REQUIRE_PGBOUNCER.
+// [Pooled] puts a PgBouncer in front of a database, on a loopback port and with the same password. It skips the test
+// if PgBouncer is not installed, or fails it if MSGPATH_REQUIRE_PGBOUNCER=1 is set.
 package postgrestest

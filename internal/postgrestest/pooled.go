@@ -9,9 +9,10 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// Pooled starts a PgBouncer in transaction mode that ends with t, and returns the URL through it of a
-// database from [Database]. settings are further lines of its configuration, and may set another pool_mode.
-func Pooled(t testing.TB, direct string, settings ...string) string {
+// Pooled starts a PgBouncer in transaction mode, which runs until the test ends. directURL must come from [Database].
+// Pooled returns a URL that reaches the same database through PgBouncer. settings are additional lines for
+// PgBouncer's configuration file, and may set another pool_mode.
+func Pooled(t testing.TB, directURL string, settings ...string) string {
 	t.Helper()
 	requireBouncer(t)
 	shared.Lock()
@@ -22,7 +23,7 @@ func Pooled(t testing.TB, direct string, settings ...string) string {
 		t.Fatalf("start PgBouncer: %v", err)
 	}
 	t.Cleanup(bouncer.Close)
-	url, err := bouncer.URL(direct)
+	url, err := bouncer.URL(directURL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +44,8 @@ func PoolerPrepares(t testing.TB) bool {
 	return major > 1 || minor >= 21
 }
 
-// requireBouncer returns the program. Without it, it skips t, or fails it with MSGPATH_REQUIRE_PGBOUNCER=1.
+// requireBouncer returns the path of pgbouncer. If PgBouncer is not installed, it skips the test, or fails it if
+// MSGPATH_REQUIRE_PGBOUNCER=1 is set.
 func requireBouncer(t testing.TB) string {
 	t.Helper()
 	program, err := findBouncer()

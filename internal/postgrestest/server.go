@@ -11,10 +11,11 @@ import (
 	"github.com/msgpath/msgpath/internal/pgserver"
 )
 
-// A Server is a server of one test, which may make it fail.
+// A Server is a PostgreSQL server that belongs to one test, so the test may inject failures.
 type Server struct{ *pgserver.Server }
 
-// launch starts a server. .ci/test names a folder in which the servers of one run are, with their template.
+// launch starts a server. The script .ci/test sets MSGPATH_POSTGRES_FOLDER to a folder that holds all servers of one
+// test run and the template that they share.
 func launch() (*pgserver.Server, error) {
 	o := Options{Folder: os.Getenv("MSGPATH_POSTGRES_FOLDER")}
 	if o.Folder != "" {
@@ -23,7 +24,7 @@ func launch() (*pgserver.Server, error) {
 	return o.Launch(context.Background())
 }
 
-// Start returns a server of the test's own, which ends with it.
+// Start starts a server for this test alone, and closes it when the test ends.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	Require(t)
@@ -39,8 +40,8 @@ func Start(t testing.TB) *Server {
 	return &Server{s}
 }
 
-// Kill kills the server's first process, and returns when the others have found out and ended. The
-// server recovers at the next Start.
+// Kill kills the server's main process, and returns when its other processes have noticed and exited. The
+// server runs crash recovery at the next Start.
 func (s *Server) Kill() error { return s.End(syscall.SIGKILL) }
 
 // Demote restarts the server as a standby without a primary, which answers queries and refuses to write.
@@ -48,8 +49,8 @@ func (s *Server) Demote(ctx context.Context) error {
 	if err := s.Stop(); err != nil {
 		return err
 	}
-	signal := filepath.Join(s.Data(), "standby.signal")
-	if err := s.WriteFile(signal, ""); err != nil {
+	signalFile := filepath.Join(s.Data(), "standby.signal")
+	if err := s.WriteFile(signalFile, ""); err != nil {
 		return fmt.Errorf("postgrestest: demote: %w", err)
 	}
 	return s.Start(ctx)

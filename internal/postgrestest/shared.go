@@ -14,7 +14,7 @@ import (
 // Options is an alias, so that a test needs only this import.
 type Options = pgserver.Options
 
-// shared is the server of the test binary.
+// shared is the server that all tests of the binary share.
 var shared struct {
 	sync.Mutex
 	server *pgserver.Server
@@ -42,15 +42,15 @@ func Database(t testing.TB) string {
 	return url
 }
 
-// Require skips t without PostgreSQL, or fails it with MSGPATH_REQUIRE_POSTGRES=1.
+// Require skips the test if PostgreSQL is not installed, or fails it if MSGPATH_REQUIRE_POSTGRES=1 is set.
 func Require(t testing.TB) {
 	t.Helper()
 	if _, err := pgserver.Find(); err != nil {
-		missing(t, err)
+		skipOrFail(t, err)
 	}
 }
 
-func missing(t testing.TB, err error) {
+func skipOrFail(t testing.TB, err error) {
 	t.Helper()
 	if os.Getenv("MSGPATH_REQUIRE_POSTGRES") == "1" {
 		t.Fatalf("PostgreSQL is required: %v", err)

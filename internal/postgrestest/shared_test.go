@@ -22,7 +22,7 @@ func TestNeed(t *testing.T) {
 	for required, want := range map[string]string{"": "skip: NOT CHECKED", "1": "fatal: PostgreSQL is required"} {
 		t.Setenv("MSGPATH_REQUIRE_POSTGRES", required)
 		var f fake
-		if missing(&f, errors.New("not installed")); !strings.HasPrefix(f.ended, want) {
+		if skipOrFail(&f, errors.New("not installed")); !strings.HasPrefix(f.ended, want) {
 			t.Errorf("MSGPATH_REQUIRE_POSTGRES=%q: %q, want %q", required, f.ended, want)
 		}
 	}

@@ -16,5 +16,5 @@ func Isolate(cmd *exec.Cmd) {
 	cmd.SysProcAttr.Setpgid = true
 }
 
-// Signal sends sig to the group of an isolated process.
+// Signal sends sig to the process group of p, which must have been started with [Isolate].
 func Signal(p *os.Process, sig syscall.Signal) error { return syscall.Kill(-p.Pid, sig) }

@@ -1,5 +1,5 @@
-// Package redact hides the database passwords of a command line in what the command prints.
+// Package redact masks the database passwords from a command line in the command's output.
 //
-// A connection string in the wrong place is repeated by whatever rejects it: the flag parser,
-// os.Open, a number parser. So output is filtered once, where it leaves the program.
+// If a user passes a connection string in the wrong place, the code that rejects it quotes it in an error: the flag
+// parser, os.Open or a number parser. So output is filtered once, where it leaves the program.
 package redact

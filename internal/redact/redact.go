@@ -13,8 +13,8 @@ import (
 
 const mask = "xxxxx" // as in url.URL.Redacted
 
-// patterns capture the text that introduces a password, and the password. They accept malformed
-// connection strings, which are the likeliest to appear in an error.
+// patterns each capture two groups: a prefix that introduces a password, such as "user:" or "password=", and the
+// password. They accept malformed connection strings, which are the likeliest to appear in an error.
 var patterns = []*regexp.Regexp{
 	regexp.MustCompile(`(?s):/+([^:/]*:)(.+)@`),                                       // scheme://user:password@host
 	regexp.MustCompile(`(?s)^(?:--[\w-]+=)?([\w.@%-]+:)([^/\\].*)@`),                  // user:password@host
@@ -23,11 +23,11 @@ var patterns = []*regexp.Regexp{
 	regexp.MustCompile(`(?is)((?:password|pwd)\s*=\s*)((?:\\.|.)+?)(?:\s+\w+\s*=|$)`), // keyword or URL parameter
 }
 
-// span locates a password, and the start of the text that introduces it.
-type span struct{ lead, start, end int }
+// A span locates a password in an argument: arg[start:end] is the password, and arg[prefixStart:start] introduces it.
+type span struct{ prefixStart, start, end int }
 
-// passwords returns disjoint spans in order.
-func passwords(arg string) (merged []span) {
+// findPasswords returns the spans of the passwords in arg, in order. It merges spans that overlap.
+func findPasswords(arg string) (merged []span) {
 	var all []span
 	for _, pattern := range patterns {
 		for _, m := range pattern.FindAllStringSubmatchIndex(arg, -1) {
@@ -38,7 +38,7 @@ func passwords(arg string) (merged []span) {
 	}
 	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.start, b.start) })
 	for _, s := range all {
-		if last := len(merged) - 1; last >= 0 && s.lead < merged[last].end {
+		if last := len(merged) - 1; last >= 0 && s.prefixStart < merged[last].end {
 			merged[last].end = max(merged[last].end, s.end)
 		} else {
 			merged = append(merged, s)
@@ -48,13 +48,13 @@ func passwords(arg string) (merged []span) {
 }
 
 // HasPassword reports whether an argument may contain a password.
-func HasPassword(arg string) bool { return len(passwords(arg)) > 0 }
+func HasPassword(arg string) bool { return len(findPasswords(arg)) > 0 }
 
 // Args returns a copy of a command line with its passwords masked.
 func Args(args []string) []string {
 	masked := slices.Clone(args)
 	for i, arg := range args {
-		for _, s := range slices.Backward(passwords(arg)) {
+		for _, s := range slices.Backward(findPasswords(arg)) {
 			masked[i] = masked[i][:s.start] + mask + masked[i][s.end:]
 		}
 	}
@@ -62,7 +62,7 @@ func Args(args []string) []string {
 }
 
 // Text masks the passwords of args in text.
-func Text(text string, args []string) string { return replacer(args).Replace(text) }
+func Text(text string, args []string) string { return newReplacer(args).Replace(text) }
 
 // Writer masks the passwords of args in each write to w. Messages must be written whole, as
 // fmt and slog do.
@@ -70,7 +70,7 @@ func Writer(w io.Writer, args []string) io.Writer {
 	if !slices.ContainsFunc(args, HasPassword) {
 		return w
 	}
-	return writer{w, replacer(args)}
+	return writer{w, newReplacer(args)}
 }
 
 type writer struct {
@@ -85,26 +85,26 @@ func (w writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// replacer matches a password together with the text before it. Masking a password such as
-// "postgres" wherever that word occurs would reveal it.
-func replacer(args []string) *strings.Replacer {
+// newReplacer returns a Replacer that masks the passwords in args. It matches a password together with its prefix,
+// because masking a password such as "postgres" wherever that word occurs would reveal it.
+func newReplacer(args []string) *strings.Replacer {
 	var pairs [][]string
-	add := func(lead, secret string) {
-		for _, form := range []string{lead + secret, path.Clean(lead + secret), strings.ToLower(lead + secret)} {
+	add := func(prefix, secret string) {
+		for _, form := range []string{prefix + secret, path.Clean(prefix + secret), strings.ToLower(prefix + secret)} {
 			quoted := quote(form)
 			for _, old := range []string{form, quoted, quote(quoted), quoteJSON(form), quoteJSON(quoted)} {
-				pairs = append(pairs, []string{old, lead + mask})
+				pairs = append(pairs, []string{old, prefix + mask})
 			}
 		}
 	}
 	for _, arg := range args {
-		for _, s := range passwords(arg) {
-			lead, password := arg[s.lead:s.start], arg[s.start:s.end]
-			add(lead, password)
-			// Lists, paths and addresses are split before a part of them is rejected.
+		for _, s := range findPasswords(arg) {
+			prefix, password := arg[s.prefixStart:s.start], arg[s.start:s.end]
+			add(prefix, password)
+			// A parser of lists, paths or addresses may split the password, and quote only one part in its error.
 			for i, part := range strings.FieldsFunc(password, func(c rune) bool { return strings.ContainsRune(",/@", c) }) {
 				if i == 0 {
-					add(lead, part)
+					add(prefix, part)
 				} else if len(part) >= 3 {
 					add("", part)
 				}
@@ -123,7 +123,7 @@ func quote(s string) string {
 func quoteJSON(s string) string {
 	var quoted strings.Builder
 	out := json.NewEncoder(&quoted)
-	out.SetEscapeHTML(false) // as slog
+	out.SetEscapeHTML(false) // as slog's JSON handler does
 	_ = out.Encode(s)        // a string always encodes
 	return strings.TrimSuffix(quoted.String()[1:], "\"\n")
 }

@@ -1,2 +1,2 @@
-// Package sitelist finds the counter sites that source declares, and reads a list of sites.
+// Package sitelist finds the counter sites that Go source files declare, and reads a file that lists sites.
 package sitelist

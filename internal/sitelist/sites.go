@@ -17,12 +17,12 @@ type Site struct {
 	Name     string // "package.site"
 	Package  string // name of the package that declares the site
 	Position token.Position
-	NameEnd  token.Position // of the literal's closing quote, regardless of line directives
+	NameEnd  token.Position // position of the closing quote of the site's name, ignoring line directives
 }
 
-// Declared returns the sites that Go files declare, by name. Counters is the
+// Declared returns the sites that the Go files declare, sorted by name. countersPath is the
 // import path of the package that has NewSite.
-func Declared(files []string, counters string) ([]Site, error) {
+func Declared(files []string, countersPath string) ([]Site, error) {
 	var sites []Site
 	var errs []error
 	for _, path := range files {
@@ -31,7 +31,9 @@ func Declared(files []string, counters string) ([]Site, error) {
 		if err != nil {
 			return nil, fmt.Errorf("sitelist: parse: %w", err)
 		}
-		if !slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(counters) }) {
+		if !slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool {
+			return i.Path.Value == strconv.Quote(countersPath)
+		}) {
 			continue
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
@@ -42,13 +44,14 @@ func Declared(files []string, counters string) ([]Site, error) {
 			if fun, ok := call.Fun.(*ast.SelectorExpr); !ok || fun.Sel.Name != "NewSite" || len(call.Args) != 1 {
 				return true
 			}
-			at := fset.Position(call.Pos())
+			pos := fset.Position(call.Pos())
 			if name, ok := call.Args[0].(*ast.BasicLit); !ok {
-				errs = append(errs, fmt.Errorf("sitelist: %s: the name of a site must be a string literal, so that the list can hold it", at))
+				errs = append(errs, fmt.Errorf(
+					"sitelist: %s: the name of a site must be a string literal, so that the list can hold it", pos))
 			} else if text, err := strconv.Unquote(name.Value); err != nil {
-				errs = append(errs, fmt.Errorf("sitelist: %s: %w", at, err))
+				errs = append(errs, fmt.Errorf("sitelist: %s: %w", pos, err))
 			} else {
-				sites = append(sites, Site{text, file.Name.Name, at, fset.PositionFor(name.End()-1, false)})
+				sites = append(sites, Site{text, file.Name.Name, pos, fset.PositionFor(name.End()-1, false)})
 			}
 			return true
 		})
@@ -57,8 +60,7 @@ func Declared(files []string, counters string) ([]Site, error) {
 	return sites, errors.Join(errs...)
 }
 
-// Read returns the names in a list of sites: one a line; lines that begin with
-// "#" are comments.
+// Read returns the site names that the file at path lists, one per line. Lines that begin with "#" are comments.
 func Read(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -16,7 +16,8 @@ type conn struct {
 	local, remote net.Addr
 }
 
-// Pipe returns the ends of a connection from one address to another. near writes to forth, and far to back.
+// Pipe returns the two ends of a simulated connection. near has the address from, and far the address to. Bytes from
+// near travel over the line forth, and bytes from far over the line back.
 func Pipe(forth, back *Line, from, to net.Addr) (near, far net.Conn) {
 	out, in := newPipe(forth), newPipe(back)
 	return &conn{in: in, out: out, local: from, remote: to}, &conn{in: out, out: in, local: to, remote: from}
@@ -28,8 +29,8 @@ func (c *conn) Read(b []byte) (int, error)  { return c.in.read(b) }
 func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
 
 func (c *conn) Close() error {
-	c.in.change(func() { c.in.readerClosed, c.in.segments, c.in.buffered = true, nil, 0 })
-	c.out.change(c.out.closeWriter)
+	c.in.update(func() { c.in.readerClosed, c.in.segments, c.in.buffered = true, nil, 0 })
+	c.out.update(c.out.closeWriter)
 	return nil
 }
 
@@ -39,12 +40,12 @@ func (c *conn) SetDeadline(t time.Time) error {
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.in.change(func() { c.in.readDeadline = t })
+	c.in.update(func() { c.in.readDeadline = t })
 	return nil
 }
 
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.out.change(func() { c.out.writeDeadline = t })
+	c.out.update(func() { c.out.writeDeadline = t })
 	return nil
 }
 
@@ -55,19 +56,19 @@ type pipe struct {
 	mu                          sync.Mutex
 	changed                     sync.Cond
 	segments                    []segment // written and not yet read
-	buffered                    int       // their bytes
+	buffered                    int       // bytes written and not yet read
 	readDeadline, writeDeadline time.Time
 	readerClosed, writerClosed  bool
 }
 
-// A segment is bytes that arrive together.
+// A segment is a run of bytes that arrive together.
 type segment struct {
-	data            []byte // nil: the end of the connection
-	leaves, arrives time.Time
+	data               []byte // nil marks the end of the connection
+	departure, arrival time.Time
 }
 
-// maxSegment holds a TLS record, of which the reader can use nothing before it has all.
-const maxSegment = 17 << 10
+// maxSegmentBytes is large enough for one TLS record. A reader cannot use a record until all of it has arrived.
+const maxSegmentBytes = 17 << 10
 
 func newPipe(l *Line) *pipe {
 	p := &pipe{line: l}
@@ -75,23 +76,23 @@ func newPipe(l *Line) *pipe {
 	return p
 }
 
-// change calls f under p.mu, and wakes the reader and the writer.
-func (p *pipe) change(f func()) {
+// update calls f with p.mu held, and wakes the reader and the writer.
+func (p *pipe) update(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f()
 	p.changed.Broadcast()
 }
 
-// wait waits for a change, or for the earliest of the times that are not zero.
+// wait blocks until p changes, or until the earliest of the non-zero times. The caller holds p.mu.
 func (p *pipe) wait(until ...time.Time) {
 	if until = slices.DeleteFunc(until, time.Time.IsZero); len(until) > 0 {
-		defer time.AfterFunc(time.Until(slices.MinFunc(until, time.Time.Compare)), func() { p.change(func() {}) }).Stop()
+		defer time.AfterFunc(time.Until(slices.MinFunc(until, time.Time.Compare)), func() { p.update(func() {}) }).Stop()
 	}
 	p.changed.Wait()
 }
 
-func passed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }
+func hasPassed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }
 
 func (p *pipe) read(b []byte) (int, error) {
 	p.mu.Lock()
@@ -100,12 +101,12 @@ func (p *pipe) read(b []byte) (int, error) {
 		switch {
 		case p.readerClosed:
 			return 0, net.ErrClosed
-		case passed(p.readDeadline):
+		case hasPassed(p.readDeadline):
 			return 0, os.ErrDeadlineExceeded
 		case len(p.segments) == 0:
 			p.wait(p.readDeadline)
-		case !passed(p.segments[0].arrives):
-			p.wait(p.readDeadline, p.segments[0].arrives)
+		case !hasPassed(p.segments[0].arrival):
+			p.wait(p.readDeadline, p.segments[0].arrival)
 		case p.segments[0].data == nil:
 			return 0, io.EOF
 		default:
@@ -128,29 +129,31 @@ func (p *pipe) write(b []byte) (int, error) {
 		switch {
 		case p.writerClosed:
 			return written, net.ErrClosed
-		case passed(p.writeDeadline):
+		case hasPassed(p.writeDeadline):
 			return written, os.ErrDeadlineExceeded
-		case written == len(b), p.readerClosed: // this end learns of that by reading, after the link's delay
+		case written == len(b), p.readerClosed:
+			// A write to a closed peer succeeds. This end notices the close when it reads, after the link's delay.
 			return len(b), nil
 		case p.buffered >= p.line.Link().window():
 			p.wait(p.writeDeadline)
 		default:
-			s := segment{data: bytes.Clone(b[written:min(len(b), written+maxSegment)])}
-			s.leaves, s.arrives = p.line.transmit(len(s.data))
+			s := segment{data: bytes.Clone(b[written:min(len(b), written+maxSegmentBytes)])}
+			s.departure, s.arrival = p.line.transmit(len(s.data))
 			p.segments, p.buffered, written = append(p.segments, s), p.buffered+len(s.data), written+len(s.data)
 			p.changed.Broadcast()
 		}
 	}
 }
 
-// closeWriter discards the bytes that have not left yet. libp2p's sockets do so too: it sets SO_LINGER to 0.
+// closeWriter ends the stream and discards the bytes that have not been sent yet. libp2p's real sockets discard them
+// too, because libp2p sets SO_LINGER to 0.
 func (p *pipe) closeWriter() {
 	if p.writerClosed {
 		return
 	}
 	p.writerClosed = true
-	if unsent := slices.IndexFunc(p.segments, func(s segment) bool { return !passed(s.leaves) }); unsent >= 0 {
+	if unsent := slices.IndexFunc(p.segments, func(s segment) bool { return !hasPassed(s.departure) }); unsent >= 0 {
 		p.segments = p.segments[:unsent]
 	}
-	p.segments = append(p.segments, segment{arrives: time.Now().Add(p.line.Link().Delay)})
+	p.segments = append(p.segments, segment{arrival: time.Now().Add(p.line.Link().Delay)})
 }

@@ -12,7 +12,7 @@ import (
 
 func TestConn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		link := Link{Delay: time.Second, BitsPerSecond: 8 * maxSegment}
+		link := Link{Delay: time.Second, BitsPerSecond: 8 * maxSegmentBytes}
 		near, far := Pipe(NewLine(link), NewLine(link), nil, nil)
 		_ = far.SetReadDeadline(time.Now().Add(time.Hour))
 		if _, err := far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -22,12 +22,13 @@ func TestConn(t *testing.T) {
 
 		_ = near.SetWriteDeadline(time.Now().Add(3500 * time.Millisecond))
 		written, err := near.Write(make([]byte, 1<<20))
-		if written < link.window() || written >= link.window()+maxSegment || !errors.Is(err, os.ErrDeadlineExceeded) {
+		if written < link.window() || written >= link.window()+maxSegmentBytes ||
+			!errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("wrote %d bytes to a peer that does not read, want the window of %d: %v", written, link.window(), err)
 		}
 		_ = near.Close()
-		if data, err := io.ReadAll(far); len(data) != 3*maxSegment || err != nil {
-			t.Errorf("read %d bytes, want the %d that had left before the close: %v", len(data), 3*maxSegment, err)
+		if data, err := io.ReadAll(far); len(data) != 3*maxSegmentBytes || err != nil {
+			t.Errorf("read %d bytes, want the %d that had left before the close: %v", len(data), 3*maxSegmentBytes, err)
 		}
 		if _, err := near.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("read after the close: %v", err)

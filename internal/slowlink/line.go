@@ -10,11 +10,11 @@ import (
 // A Link describes the path between two hosts. The zero Link is infinitely fast.
 type Link struct {
 	Delay         time.Duration // one way
-	BitsPerSecond int           // in each direction, for all connections between the two; 0: no limit
+	BitsPerSecond int           // in each direction, shared by all connections between the two hosts; 0: no limit
 }
 
-// window returns how many bytes a connection takes before its writer blocks. Like a kernel, it grows
-// the buffers of the sockets to what a round trip holds.
+// window returns how many unread bytes a connection buffers before its writer blocks. Like a kernel's socket buffers,
+// the window grows with the bandwidth-delay product.
 func (l Link) window() int {
 	if l.BitsPerSecond == 0 {
 		return 4 << 20
@@ -25,13 +25,13 @@ func (l Link) window() int {
 // A Line is one direction of a link. The connections that use it share its bandwidth. The zero Line is
 // infinitely fast.
 type Line struct {
-	mu    sync.Mutex
-	link  Link
-	busy  time.Time // until when earlier bytes occupy it
-	bytes uint64
+	mu        sync.Mutex
+	link      Link
+	busyUntil time.Time // when all bytes written so far will have been sent
+	bytes     uint64
 }
 
-// NewLine returns a Line of a link.
+// NewLine returns a Line with the delay and bandwidth of l.
 func NewLine(l Link) *Line { return &Line{link: l} }
 
 // Set changes the link for all bytes that are written from now on.
@@ -41,7 +41,7 @@ func (l *Line) Set(link Link) {
 	l.link = link
 }
 
-// Link returns the link that the line has now.
+// Link returns the line's current delay and bandwidth.
 func (l *Line) Link() Link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,20 +55,20 @@ func (l *Line) Bytes() uint64 {
 	return l.bytes
 }
 
-// transmit queues bytes. It returns when the last of them leaves, and when it arrives.
-func (l *Line) transmit(bytes int) (leaves, arrives time.Time) {
+// transmit queues the given number of bytes. It returns when the last byte will be sent and when it will arrive.
+func (l *Line) transmit(bytes int) (departure, arrival time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.bytes += uint64(bytes)
-	leaves = time.Now()
+	departure = time.Now()
 	if l.link.BitsPerSecond > 0 {
-		if l.busy.After(leaves) {
-			leaves = l.busy
+		if l.busyUntil.After(departure) {
+			departure = l.busyUntil
 		}
-		leaves = leaves.Add(time.Duration(8*bytes) * time.Second / time.Duration(l.link.BitsPerSecond))
-		l.busy = leaves
+		departure = departure.Add(time.Duration(8*bytes) * time.Second / time.Duration(l.link.BitsPerSecond))
+		l.busyUntil = departure
 	}
-	return leaves, leaves.Add(l.link.Delay)
+	return departure, departure.Add(l.link.Delay)
 }
 
 // Splice carries the bytes of a to b over forth, and those of b to a over back. When either connection

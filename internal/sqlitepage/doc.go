@@ -1,3 +1,3 @@
-// Package sqlitepage has the page size of an SQLite archive in memory. The archive sets it, and the
+// Package sqlitepage defines the page size of an in-memory SQLite archive. The archive sets this size, and the
 // benchmark maps memory for such pages before it measures.
 package sqlitepage

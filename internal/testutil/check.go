@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// CheckEnvironment returns the variables that keep the user's configuration of git and cached traces away from a
-// test of msgpath check, whose own traces are in dir. It shares the build cache, and calls [IsolateGit].
+// CheckEnvironment returns the environment variables for a test of "msgpath check". They hide the user's git
+// configuration and cached traces, and put the test's own traces below dir. The test shares the user's build cache.
+// CheckEnvironment calls [IsolateGit].
 func CheckEnvironment(t testing.TB, dir string) []string {
 	buildCache, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// MemoryDir is t.TempDir in Linux's file system in memory, where there is one. It is for a test that
+// MemoryDir is like t.TempDir, but uses Linux's in-memory file system /dev/shm if possible. It is for a test that
 // fsyncs small files many times and does not examine the disk.
 func MemoryDir(t testing.TB) string {
 	t.Helper()

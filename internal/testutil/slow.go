@@ -14,5 +14,5 @@ func Slow(t testing.TB) {
 }
 
 // SlowEnabled reports whether MSGPATH_SLOW_TESTS is set, as in make check. It is for tests that
-// always run, and then try more cases.
+// always run, but try more cases if the variable is set.
 func SlowEnabled() bool { return os.Getenv("MSGPATH_SLOW_TESTS") != "" }

@@ -6,15 +6,14 @@ import (
 	"path/filepath"
 )
 
-// IsDevice reports whether name is there and neither a file nor a folder, as /dev/null and
-// pipes are.
+// IsDevice reports whether name exists and is neither a regular file nor a folder, like /dev/null or a pipe.
 func IsDevice(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
 }
 
-// Replace writes a file beside name and renames it, so that a reader never sees half
-// of it. It makes the folder. A device or a pipe is written to and stays what it is.
+// Replace writes data to a temporary file next to name and renames it to name, so that a reader never sees a partly
+// written file. It creates the folder if necessary. If name is a device or a pipe, Replace writes to it directly.
 func Replace(name string, data []byte) error {
 	if IsDevice(name) {
 		return os.WriteFile(name, data, 0)

@@ -19,7 +19,7 @@ var errTooLarge = fmt.Errorf("the file is longer than %d MiB: remove logs from i
 // stdinUsed is global because standard input is: a second reader would see an empty file.
 var stdinUsed atomic.Bool
 
-// Name returns how messages refer to a file.
+// Name returns the name to print for an input file: "standard input" for [Stdin], and otherwise name itself.
 func Name(name string) string {
 	if name == Stdin {
 		return "standard input"

@@ -1,9 +1,9 @@
-// Package topiclimit has the bounds of the pubsub topics that a relay heeds of a peer. Without them one
-// peer could announce topics until memory is gone. The relay applies them, and relaynode refuses topics
-// of its own that peers would ignore.
+// Package topiclimit defines limits on the pubsub topics that a peer announces to a relay. Without them, one
+// peer could announce topics until memory runs out. The relay ignores topics beyond the limits, and relaynode refuses
+// to be configured with topics that its peers would ignore.
 package topiclimit
 
 const (
-	Count = 256 // topics of one peer, beside the shards of a Waku cluster
-	Bytes = 512 // of a topic's name
+	Count = 256 // maximum number of topics per peer; a Waku relay also allows for the shards of a cluster
+	Bytes = 512 // maximum length of a topic's name
 )

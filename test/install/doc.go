@@ -4,5 +4,5 @@
 //
 // The tests take minutes, so they run only with MSGPATH_INSTALL_TESTS set, and compile for macOS
 // and Windows only with MSGPATH_LONG_TESTS too. make test-install sets both. They need Linux.
-// The quick tests of the module counters always run.
+// The quick tests of the counters module always run.
 package install

@@ -4,5 +4,5 @@
 //
 // The tests run with MSGPATH_SLOW_TESTS, in a network namespace that they make themselves. They need Linux,
 // /dev/net/tun, and root or user namespaces. Without these they are skipped, or fail if MSGPATH_REQUIRE_NETNS is set.
-// The same holds for a test that keeps losing the race for its starting state.
+// The same holds for a test that repeatedly loses a race with a heartbeat while it sets up its starting state.
 package outage

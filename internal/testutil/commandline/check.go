@@ -13,8 +13,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Check fails the test for each released command line that parse refuses. If
-// MSGPATH_RECORD_RELEASE is set, it first adds the command lines of the grammars to the released ones.
+// Check fails the test for each command line in testdata/released.txt that parse rejects. If
+// MSGPATH_RECORD_RELEASE is set, it first adds the command lines of the grammars to that file.
 func Check(t *testing.T, program string, parse func(args []string) error, grammars ...*kong.Kong) {
 	t.Helper()
 	file := filepath.Join("testdata", "released.txt")
@@ -28,8 +28,8 @@ func Check(t *testing.T, program string, parse func(args []string) error, gramma
 	}
 }
 
-// record adds the lines of the grammars that file lacks, and sorts it. It never removes a line: what a
-// later release hides or drops must still parse.
+// record adds the command lines of the grammars to file, sorted and without duplicates. It never removes a line,
+// because a command or flag that a later release hides or drops must still parse.
 func record(file, program string, grammars ...*kong.Kong) error {
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -40,13 +40,14 @@ func record(file, program string, grammars ...*kong.Kong) error {
 		all = append(all, strings.TrimSpace(line))
 	}
 	for _, grammar := range grammars {
-		all = append(all, lines(grammar.Model.Node, program)...)
+		all = append(all, commandLines(grammar.Model.Node, program)...)
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
 	return os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o644)
 }
 
+// replay calls parse with the arguments of each command line in file, and returns all errors.
 func replay(file string, parse func(args []string) error) error {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package fieldtest finds the fields of the message's schema by reflection. Each place that lists them by hand
-// has a test on top of it, so that a new field cannot be lost in silence.
+// Package fieldtest finds the fields of the WakuMessage schema by reflection. All code that lists these fields by hand
+// has a test that uses this package, so that a new field cannot be forgotten unnoticed.
 package fieldtest
 
 import (
@@ -16,7 +16,7 @@ import (
 // A Field is one field of the schema.
 type Field struct{ protoreflect.FieldDescriptor }
 
-// All returns the fields of the schema, except those that a place leaves out on purpose.
+// All returns the fields of the schema, except for the omitted ones, which the code under test leaves out on purpose.
 func All(t testing.TB, omitted ...protoreflect.Name) []Field {
 	t.Helper()
 	schema := new(pb.WakuMessage).ProtoReflect().Descriptor().Fields()
@@ -37,7 +37,7 @@ func Base() *pb.WakuMessage {
 	return &pb.WakuMessage{Payload: []byte("p"), ContentTopic: "c", Timestamp: proto.Int64(1)}
 }
 
-// Message returns [Base] with another value in the field, which is not the default.
+// Message returns [Base] with f set to a value that differs from both Base's value and the default.
 func (f Field) Message(t testing.TB) *pb.WakuMessage { return f.With(t, 3, 8) }
 
 // HasLength reports whether the field holds bytes or text.
@@ -45,8 +45,8 @@ func (f Field) HasLength() bool {
 	return f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind
 }
 
-// With returns [Base] with a value in the field. Consecutive numbers n give different values, and an odd one
-// never gives the default. length applies to bytes and string fields.
+// With returns [Base] with f set to a value derived from n. Consecutive values of n give different field values, and
+// an odd n never gives the default. length applies to bytes and string fields.
 func (f Field) With(t testing.TB, n, length int) *pb.WakuMessage {
 	t.Helper()
 	m := Base()

@@ -1,4 +1,3 @@
-// Package golden compares what a test made with a file that is committed. It is
-// for tests: importing it adds the flag -update, with which the files are
-// written anew, to be read before they are committed.
+// Package golden compares a test's output with a committed golden file. It is only for tests, because importing it
+// adds the flag -update, which rewrites the files. Review rewritten files before you commit them.
 package golden

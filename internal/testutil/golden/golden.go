@@ -32,7 +32,7 @@ func Equal(t testing.TB, file string, got []byte) {
 	}
 }
 
-// Cases is [Equal] for a file with several texts, each under its name and in the order of the names.
+// Cases is like [Equal] for a file that holds several texts, each under a heading with its name, sorted by name.
 func Cases(t testing.TB, file string, texts map[string]string) {
 	t.Helper()
 	var sections []string

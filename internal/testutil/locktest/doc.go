@@ -1,3 +1,3 @@
-// Package locktest gives tests of the live relay their expected counts and site names, so that "make lock"
-// alone records a saving, a move or a renamed site.
+// Package locktest looks up expected counts and site names for tests of a running relay. The tests need not hard-code
+// them, so "make lock" is the only step needed after a count falls or a call site is moved or renamed.
 package locktest

@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Count returns a metric of msgpath.lock, such as decodes/msg, for one node or with "" for all.
+// Count returns the value of a metric in msgpath.lock, such as decodes/msg, for one node, or for all if node is "".
 func Count(t testing.TB, series verdict.Series, node, metric string) float64 {
 	t.Helper()
 	lock, err := verdict.Read(msgpath.Lock)
@@ -22,7 +22,7 @@ func Count(t testing.TB, series verdict.Series, node, metric string) float64 {
 	return values[0]
 }
 
-// SiteName returns the name under which a site is declared, or "" in a build that does not count.
+// SiteName returns the name under which a site is declared, or "" in a build without counters.
 func SiteName(site counters.Site) string {
 	for _, name := range counters.Sites() {
 		if found, _ := counters.Find(name); found == site {

@@ -10,25 +10,25 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// A Cable forwards TCP connections on loopback, and can fail as networks do.
+// A Cable is a TCP proxy on loopback that can simulate network failures.
 type Cable struct {
-	Addr multiaddr.Multiaddr // to dial
+	Addr multiaddr.Multiaddr // the address to dial instead of the target's
 
 	silent atomic.Bool
 	mu     sync.Mutex
 	conns  []net.Conn
 }
 
-// NewCable returns a Cable to an address. It is cut when the test ends.
+// NewCable returns a Cable that forwards connections to the address to. It is cut when the test ends.
 func NewCable(t testing.TB, to multiaddr.Multiaddr) *Cable {
 	t.Helper()
 	l, err := manet.Listen(multiaddr.StringCast("/ip4/127.0.0.1/tcp/0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, accepting := &Cable{Addr: l.Multiaddr()}, make(chan struct{})
+	c, acceptDone := &Cable{Addr: l.Multiaddr()}, make(chan struct{})
 	go func() {
-		defer close(accepting)
+		defer close(acceptDone)
 		for {
 			near, err := l.Accept()
 			if err != nil {
@@ -48,7 +48,7 @@ func NewCable(t testing.TB, to multiaddr.Multiaddr) *Cable {
 	}()
 	t.Cleanup(func() {
 		_ = l.Close()
-		<-accepting
+		<-acceptDone
 		c.Cut()
 	})
 	return c
@@ -71,11 +71,11 @@ func (c *Cable) forward(from, to net.Conn) {
 	}
 }
 
-// Silence makes the cable swallow all bytes and the end of each connection, as if the machine
-// at the other end had lost its power.
+// Silence makes the cable discard all bytes and stop forwarding the close of a connection, as if the machine
+// at the other end had lost power.
 func (c *Cable) Silence() { c.silent.Store(true) }
 
-// Cut closes the connections, as a machine does that has restarted.
+// Cut closes the connections, as if the machine at the other end had restarted.
 func (c *Cable) Cut() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package p2ptest helps to test what runs on libp2p hosts, on loopback or in virtual time on a simulated network:
+// Package p2ptest helps to test code that runs on libp2p hosts, on loopback or in virtual time on a simulated network:
 //
 //	p2ptest.Simulate(t, func(t *testing.T) {
 //		a, b := p2ptest.Host(t), p2ptest.Host(t)

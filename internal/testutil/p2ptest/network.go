@@ -15,15 +15,16 @@ import (
 // windows and keep-alives, and the resource manager are the real ones. Each host has an IP address of
 // its own, except those of [HostAt]. No bytes are lost, and there is no slow start.
 //
-// go-libp2p's x/simlibp2p simulates UDP, and so only QUIC, and limits the bandwidth of a host but not of a link.
+// go-libp2p's x/simlibp2p is not enough: it simulates UDP, and so only QUIC, and limits the bandwidth of a host but
+// not of a link.
 type Network struct {
-	mu        sync.Mutex
-	standard  Link
-	links     map[route]Link
-	lines     map[route]*slowlink.Line // of the routes that were used
-	listeners map[string]*listener
-	hosts     int
-	ports     int
+	mu          sync.Mutex
+	defaultLink Link
+	links       map[route]Link
+	lines       map[route]*slowlink.Line // a route's line is created on first use, or by ShareLink
+	listeners   map[string]*listener
+	hostCount   int
+	portCount   int
 }
 
 // A Link is the path between two hosts. The zero Link is infinitely fast.
@@ -32,7 +33,7 @@ type Link = slowlink.Link
 // A route is one direction of a link.
 type route struct{ from, to peer.ID }
 
-func (r route) back() route { return route{r.to, r.from} }
+func (r route) reverse() route { return route{r.to, r.from} }
 
 func newNetwork() *Network {
 	return &Network{links: make(map[route]Link), lines: make(map[route]*slowlink.Line), listeners: make(map[string]*listener)}
@@ -42,8 +43,8 @@ func newNetwork() *Network {
 func (n *Network) SetDefault(l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.standard = l
-	n.update()
+	n.defaultLink = l
+	n.applyLinks()
 }
 
 // SetLink sets the link between two peers. It applies to all bytes that are written from now on, also
@@ -52,15 +53,15 @@ func (n *Network) SetLink(a, b peer.ID, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.links[route{a, b}], n.links[route{b, a}] = l, l
-	n.update()
+	n.applyLinks()
 }
 
-// update gives each line its link. The caller holds n.mu.
-func (n *Network) update() {
+// applyLinks gives each line the delay and bandwidth that are set for its route. The caller holds n.mu.
+func (n *Network) applyLinks() {
 	for r, line := range n.lines {
 		l, ok := n.links[r]
 		if !ok {
-			l = n.standard
+			l = n.defaultLink
 		}
 		line.Set(l)
 	}
@@ -80,16 +81,16 @@ func Transport(t testing.TB) libp2p.Option {
 	}
 }
 
-// ShareLink is SetLink between a peer and several others that all use the peer's one line in each direction.
-// It must be called before they connect.
+// ShareLink is like SetLink between p and each of the others, except that all these links share one bandwidth limit
+// in each direction. It must be called before the peers connect.
 func (n *Network) ShareLink(p peer.ID, l Link, others ...peer.ID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	up, down := slowlink.NewLine(l), slowlink.NewLine(l)
 	for _, other := range others {
 		r := route{p, other}
-		n.links[r], n.links[r.back()] = l, l
-		n.lines[r], n.lines[r.back()] = up, down
+		n.links[r], n.links[r.reverse()] = l, l
+		n.lines[r], n.lines[r.reverse()] = up, down
 	}
 }
 
@@ -98,7 +99,7 @@ func (n *Network) line(r route) *slowlink.Line {
 	defer n.mu.Unlock()
 	if n.lines[r] == nil {
 		n.lines[r] = new(slowlink.Line)
-		n.update()
+		n.applyLinks()
 	}
 	return n.lines[r]
 }
@@ -106,13 +107,13 @@ func (n *Network) line(r route) *slowlink.Line {
 func (n *Network) newIP() net.IP {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.hosts++
-	return net.IPv4(10, byte(n.hosts>>8), byte(n.hosts), 1)
+	n.hostCount++
+	return net.IPv4(10, byte(n.hostCount>>8), byte(n.hostCount), 1)
 }
 
 func (n *Network) newAddr(ip net.IP) *net.TCPAddr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ports++
-	return &net.TCPAddr{IP: ip, Port: 1024 + n.ports%64_000}
+	n.portCount++
+	return &net.TCPAddr{IP: ip, Port: 1024 + n.portCount%64_000}
 }

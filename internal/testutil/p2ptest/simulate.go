@@ -27,12 +27,12 @@ func Simulate(t *testing.T, test func(*testing.T)) {
 		defer useOneProcessor()()
 	}
 	var ticks atomic.Int64
-	defer watch(t.Name(), &ticks)()
-	today := time.Now()
+	defer startWatchdog(t.Name(), &ticks)()
+	realNow := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(today)) // so that timestamps from outside the test are not years ahead
+		time.Sleep(time.Until(realNow)) // so that timestamps from outside the test are not years ahead
 		networks.Store(testing.TB(t), newNetwork())
-		stop := every(tick, func() { ticks.Add(1) })
+		stop := every(tickInterval, func() { ticks.Add(1) })
 		t.Cleanup(func() { // runs last
 			stop()
 			networks.Delete(testing.TB(t))
@@ -51,23 +51,23 @@ func NetworkOf(t testing.TB) *Network {
 	return nil
 }
 
-// tick is the step of virtual time that shows a simulation to be running. Under the race detector, a virtual
-// minute of heavy traffic takes longer than [watch] waits.
-const tick = 10 * time.Second
+// tickInterval is the step of virtual time by which [startWatchdog] measures a simulation's progress. A minute would be
+// too long: under the race detector, a virtual minute of heavy traffic takes longer than the watchdog waits.
+const tickInterval = 10 * time.Second
 
-// watch panics with all stacks if a simulation hangs, which go test would report only at its timeout.
-// synctest detects no deadlock here, because hosts always have a timer running.
-func watch(test string, ticks *atomic.Int64) (stop func()) {
-	const limit, longest = 5 * time.Minute, int64(7 * 24 * time.Hour / tick)
-	last, changed := ticks.Load(), time.Now()
+// startWatchdog starts a goroutine that panics with all stacks if a simulation hangs, which go test would report only
+// at its timeout. synctest detects no deadlock here, because hosts always have a timer running.
+func startWatchdog(test string, ticks *atomic.Int64) (stop func()) {
+	const stallTimeout, maxTicks = 5 * time.Minute, int64(7 * 24 * time.Hour / tickInterval)
+	lastTicks, lastChange := ticks.Load(), time.Now()
 	return every(time.Second, func() {
-		switch now := ticks.Load(); {
-		case now > longest:
+		switch current := ticks.Load(); {
+		case current > maxTicks:
 			debug.SetTraceback("all")
 			panic(test + " has not ended after a week of virtual time")
-		case now != last:
-			last, changed = now, time.Now()
-		case time.Since(changed) > limit:
+		case current != lastTicks:
+			lastTicks, lastChange = current, time.Now()
+		case time.Since(lastChange) > stallTimeout:
 			debug.SetTraceback("all")
 			panic(test + ": virtual time stands still: look for a goroutine that runs, or waits for a mutex or a socket")
 		}
@@ -92,23 +92,23 @@ func every(period time.Duration, f func()) (stop func()) {
 
 var oneProcessor struct {
 	sync.Mutex
-	users, before int
+	users, savedMaxProcs int
 }
 
 // useOneProcessor sets GOMAXPROCS to 1 until all its callers have called restore. The race detector
-// crashes when timers of one bubble fire on two threads: https://go.dev/issue/78156.
+// crashes when timers of one synctest bubble fire on two threads: https://go.dev/issue/78156.
 func useOneProcessor() (restore func()) {
 	p := &oneProcessor
 	p.Lock()
 	defer p.Unlock()
 	if p.users++; p.users == 1 {
-		p.before = runtime.GOMAXPROCS(1)
+		p.savedMaxProcs = runtime.GOMAXPROCS(1)
 	}
 	return func() {
 		p.Lock()
 		defer p.Unlock()
 		if p.users--; p.users == 0 {
-			runtime.GOMAXPROCS(p.before)
+			runtime.GOMAXPROCS(p.savedMaxProcs)
 		}
 	}
 }

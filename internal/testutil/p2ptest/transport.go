@@ -87,7 +87,7 @@ func (t *simulatedTCP) connect(ctx context.Context, to multiaddr.Multiaddr, r ro
 	if l == nil {
 		return nil, syscall.ECONNREFUSED
 	}
-	near, far := slowlink.Pipe(n.line(r), n.line(r.back()), n.newAddr(t.ip), addr)
+	near, far := slowlink.Pipe(n.line(r), n.line(r.reverse()), n.newAddr(t.ip), addr)
 	select {
 	case l.accepted <- far:
 		return near, nil

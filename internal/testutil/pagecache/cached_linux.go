@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Cached reports whether the page cache holds the first byte of a file. It skips the test where there is no disk, or
-// where the file system cannot tell. A read with RWF_NOWAIT would not do: it starts to fetch the page, and may then
-// find it.
+// Cached reports whether the page cache holds the first byte of a file. It skips the test if the file is on tmpfs, or
+// if the file system cannot tell. It uses mincore, because a read with RWF_NOWAIT starts to fetch the page, and may
+// then find it in the cache.
 func Cached(t testing.TB, file string) bool {
 	t.Helper()
 	f, err := os.Open(file)

@@ -1,13 +1,13 @@
-// Package powerloss gives tests a disk that loses power, and one that fails.
+// Package powerloss gives tests a simulated disk that can lose power or fail operations.
 //
-// A [Disk] is a folder. The package stands between modernc.org/sqlite and its files there, and
-// writes down what SQLite creates, writes and fsyncs, without a change in the code that is tested.
-// Code that uses package os reports to [File].
+// A [Disk] is a folder. The package installs a VFS in modernc.org/sqlite that records what SQLite creates, writes and
+// fsyncs in that folder, so the code under test needs no change. Code that uses package os must report its
+// operations to [File].
 //
-// [Disk.Lose] builds the files that a loss of power at some moment would leave: all that was
-// fsynced, and of each later change nothing, all, or a part that ends with a sector. The name of a
-// file survives once its folder is fsynced. A failed fsync may lose what it was to save for good, as
-// Linux does it. [Disk.Fail] lets the n-th operation fail.
+// [Disk.Lose] builds the files that a power loss at a given moment would leave. Everything that was fsynced survives.
+// Each later change is lost, kept, or cut off at a sector boundary. A file's name is sure to survive once its folder
+// is fsynced. As on Linux, a failed fsync may permanently lose the data that it should have saved.
+// [Disk.Fail] makes the n-th operation fail.
 //
 // Files in a Disk are not really fsynced, and files elsewhere are left alone.
 package powerloss

@@ -8,14 +8,14 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// Exits is the command "exits CODE PROGRAM ARGS…", which runs a program and wants its exit code.
+// Exits implements the script command "exits CODE PROGRAM ARGS…", which fails unless the program exits with CODE.
 func Exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE PROGRAM ARGS")
 	}
 	err, code := ts.Exec(args[1], args[2:]...), 0
-	if failed, ran := errors.AsType[*exec.ExitError](err); ran {
-		code = failed.ExitCode()
+	if exitErr, ran := errors.AsType[*exec.ExitError](err); ran {
+		code = exitErr.ExitCode()
 	} else {
 		ts.Check(err)
 	}

@@ -15,11 +15,11 @@ import (
 // TestDeps is the package that every test binary imports besides testing.
 const TestDeps = "testing/internal/testdeps"
 
-// Precompile compiles packages of the standard library, and so the runtime, for tracing with config.
-// The program tool must handle [instrument.ToolCommand].
+// Precompile compiles the given standard library packages, and with them the runtime, for tracing with config.
+// tool is the path of a program that handles [instrument.ToolCommand].
 //
-// Go commands share no work in progress, so parallel tests would each compile those packages. Callers
-// take turns, also across processes, and all but the first find the result in the build cache.
+// Concurrent go commands do not share unfinished builds, so parallel tests would each compile those packages. A file
+// lock makes callers take turns, even across processes, so all but the first find the result in the build cache.
 func Precompile(t testing.TB, tool string, config instrument.Config, packages ...string) {
 	t.Helper()
 	cache, err := command.Text(t.Context(), "", nil, "go", "env", "GOCACHE")

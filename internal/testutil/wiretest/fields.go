@@ -25,16 +25,16 @@ func (f Fields) Bytes(number int, v []byte) Fields {
 // Text adds a string field.
 func (f Fields) Text(number int, v string) Fields { return f.Bytes(number, []byte(v)) }
 
-// Frame returns f after its length.
+// Frame returns f prefixed with its length as a varint.
 func (f Fields) Frame() []byte { return append(binary.AppendUvarint(nil, uint64(len(f))), f...) }
 
-// Parsed has the values of a message's fields by number, in order.
+// Parsed holds the values of a message's fields by field number. The values of a repeated field are in wire order.
 type Parsed struct {
 	Varints map[int][]uint64
 	Bytes   map[int][][]byte
 }
 
-// Parse takes apart a message that has only varint and length-delimited fields.
+// Parse parses a protobuf message that has only varint and length-delimited fields.
 func Parse(t testing.TB, b []byte) Parsed {
 	t.Helper()
 	p := Parsed{Varints: make(map[int][]uint64), Bytes: make(map[int][][]byte)}
@@ -63,13 +63,13 @@ func Parse(t testing.TB, b []byte) Parsed {
 // Varint returns a varint field, which must be there exactly once.
 func (p Parsed) Varint(t testing.TB, number int) uint64 {
 	t.Helper()
-	return only(t, number, p.Varints[number])
+	return exactlyOne(t, number, p.Varints[number])
 }
 
 // One returns a length-delimited field, which must be there exactly once.
 func (p Parsed) One(t testing.TB, number int) []byte {
 	t.Helper()
-	return only(t, number, p.Bytes[number])
+	return exactlyOne(t, number, p.Bytes[number])
 }
 
 // Text is One for a string.
@@ -78,7 +78,7 @@ func (p Parsed) Text(t testing.TB, number int) string {
 	return string(p.One(t, number))
 }
 
-func only[T uint64 | []byte](t testing.TB, number int, values []T) T {
+func exactlyOne[T uint64 | []byte](t testing.TB, number int, values []T) T {
 	t.Helper()
 	if len(values) != 1 {
 		t.Fatalf("field %d is there %d times, want once", number, len(values))

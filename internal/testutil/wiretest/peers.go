@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// Open opens a stream that ends with the test.
+// Open connects two hosts and opens a stream between them, which is reset when the test ends.
 func Open(t testing.TB, from, to host.Host, id protocol.ID) network.Stream {
 	t.Helper()
 	p2ptest.Connect(t, from, to)
@@ -36,7 +36,7 @@ func Send(t testing.TB, st network.Stream, b []byte) {
 	}
 }
 
-// Receive reads to the end of a stream, as js-waku does, and returns the one frame that it had.
+// Receive reads st to its end, as js-waku does. The stream must hold exactly one frame, whose content Receive returns.
 func Receive(t testing.TB, st network.Stream) []byte {
 	t.Helper()
 	b, err := io.ReadAll(st)
@@ -48,7 +48,8 @@ func Receive(t testing.TB, st network.Stream) []byte {
 	return b[n:]
 }
 
-// Ask sends a request and returns the response. It keeps its side open meanwhile, as nwaku and go-waku do.
+// Ask sends a request and returns the response. Like nwaku and go-waku, it does not close the stream for writing
+// while it waits.
 func Ask(t testing.TB, from, to host.Host, id protocol.ID, request Fields) Parsed {
 	t.Helper()
 	st := Open(t, from, to, id)
@@ -77,7 +78,7 @@ func readFrame(t testing.TB, r io.Reader) []byte {
 	return b
 }
 
-// A Part runs until it is closed.
+// A Part is a component, such as a server or a client, that runs until it is closed.
 type Part interface {
 	Run(context.Context) error
 	Ready() <-chan struct{}
@@ -87,10 +88,10 @@ type Part interface {
 // Run runs p until the test ends, and returns when p is ready.
 func Run(t testing.TB, p Part) {
 	t.Helper()
-	ran := make(chan error, 1)
-	go func() { ran <- p.Run(context.Background()) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- p.Run(context.Background()) }()
 	t.Cleanup(func() {
-		if err := errors.Join(p.Close(), <-ran); err != nil {
+		if err := errors.Join(p.Close(), <-runErr); err != nil {
 			t.Errorf("run: %v", err)
 		}
 	})
