@@ -64,3 +64,8 @@ type Wire interface{ UnmarshalVT([]byte) error }
 func Read(w Wire, data []byte) error {
 	return w.UnmarshalVT(data) // want `decode not counted: Wire.UnmarshalVT in Read`
 }
+
+// Root hashes a message that has the methods of both protobuf and SSZ.
+func Root(g *Generated) {
+	_, _ = g.HashTreeRoot() // want `hash not counted: \(\*Generated\).HashTreeRoot`
+}

@@ -16,3 +16,6 @@ func (g *Generated) UnmarshalVT(data []byte) error {
 	g.Payload = append(g.Payload[:0], data[n:]...)
 	return nil
 }
+
+// HashTreeRoot is what an SSZ generator adds to a protobuf message.
+func (*Generated) HashTreeRoot() ([32]byte, error) { return [32]byte{}, nil }
