@@ -28,6 +28,8 @@ func (w *Warning) DueAfter(n int) (times int) {
 	if now.Sub(w.lastLogged) < cmp.Or(w.Interval, 10*time.Second) {
 		return 0
 	}
-	times, w.unlogged, w.lastLogged = w.unlogged, 0, now
+	times = w.unlogged
+	w.unlogged = 0
+	w.lastLogged = now
 	return times
 }

@@ -151,7 +151,10 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.options.Sync {
 		sync = "on"
 	}
-	args := []string{"-D", s.Data(), "-k", s.socketDir, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
+	args := []string{
+		"-D", s.Data(), "-k", s.socketDir,
+		"-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100",
+	}
 	if s.options.Port != 0 {
 		args = append(args, "-h", "127.0.0.1", "-p", strconv.Itoa(s.options.Port))
 	}

@@ -62,7 +62,8 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 		defer close(b.ended)
 		lines := bufio.NewScanner(stderr)
 		for lines.Scan() {
-			if fmt.Fprintln(&log, lines.Text()); strings.Contains(lines.Text(), "process up") {
+			fmt.Fprintln(&log, lines.Text())
+			if strings.Contains(lines.Text(), "process up") {
 				close(up)
 				break
 			}

@@ -29,7 +29,11 @@ func (c *conn) Read(b []byte) (int, error)  { return c.in.read(b) }
 func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
 
 func (c *conn) Close() error {
-	c.in.update(func() { c.in.readerClosed, c.in.segments, c.in.buffered = true, nil, 0 })
+	c.in.update(func() {
+		c.in.readerClosed = true
+		c.in.segments = nil
+		c.in.buffered = 0
+	})
 	c.out.update(c.out.closeWriter)
 	return nil
 }
@@ -87,7 +91,9 @@ func (p *pipe) update(f func()) {
 // wait blocks until p changes, or until the earliest of the non-zero times. The caller holds p.mu.
 func (p *pipe) wait(until ...time.Time) {
 	if until = slices.DeleteFunc(until, time.Time.IsZero); len(until) > 0 {
-		defer time.AfterFunc(time.Until(slices.MinFunc(until, time.Time.Compare)), func() { p.update(func() {}) }).Stop()
+		earliest := slices.MinFunc(until, time.Time.Compare)
+		wakeUp := time.AfterFunc(time.Until(earliest), func() { p.update(func() {}) })
+		defer wakeUp.Stop()
 	}
 	p.changed.Wait()
 }
@@ -139,7 +145,9 @@ func (p *pipe) write(b []byte) (int, error) {
 		default:
 			s := segment{data: bytes.Clone(b[written:min(len(b), written+maxSegmentBytes)])}
 			s.departure, s.arrival = p.line.transmit(len(s.data))
-			p.segments, p.buffered, written = append(p.segments, s), p.buffered+len(s.data), written+len(s.data)
+			p.segments = append(p.segments, s)
+			p.buffered += len(s.data)
+			written += len(s.data)
 			p.changed.Broadcast()
 		}
 	}

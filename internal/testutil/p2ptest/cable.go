@@ -26,7 +26,8 @@ func NewCable(t testing.TB, to multiaddr.Multiaddr) *Cable {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, acceptDone := &Cable{Addr: l.Multiaddr()}, make(chan struct{})
+	c := &Cable{Addr: l.Multiaddr()}
+	acceptDone := make(chan struct{})
 	go func() {
 		defer close(acceptDone)
 		for {

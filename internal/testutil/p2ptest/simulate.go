@@ -58,7 +58,8 @@ const tickInterval = 10 * time.Second
 // startWatchdog starts a goroutine that panics with all stacks if a simulation hangs, which go test would report only
 // at its timeout. synctest detects no deadlock here, because hosts always have a timer running.
 func startWatchdog(test string, ticks *atomic.Int64) (stop func()) {
-	const stallTimeout, maxTicks = 5 * time.Minute, int64(7 * 24 * time.Hour / tickInterval)
+	const stallTimeout = 5 * time.Minute
+	const maxTicks = int64(7 * 24 * time.Hour / tickInterval)
 	lastTicks, lastChange := ticks.Load(), time.Now()
 	return every(time.Second, func() {
 		switch current := ticks.Load(); {
@@ -92,7 +93,8 @@ func every(period time.Duration, f func()) (stop func()) {
 
 var oneProcessor struct {
 	sync.Mutex
-	users, savedMaxProcs int
+	users         int
+	savedMaxProcs int
 }
 
 // useOneProcessor sets GOMAXPROCS to 1 until all its callers have called restore. The race detector
@@ -101,13 +103,15 @@ func useOneProcessor() (restore func()) {
 	p := &oneProcessor
 	p.Lock()
 	defer p.Unlock()
-	if p.users++; p.users == 1 {
+	p.users++
+	if p.users == 1 {
 		p.savedMaxProcs = runtime.GOMAXPROCS(1)
 	}
 	return func() {
 		p.Lock()
 		defer p.Unlock()
-		if p.users--; p.users == 0 {
+		p.users--
+		if p.users == 0 {
 			runtime.GOMAXPROCS(p.savedMaxProcs)
 		}
 	}

@@ -13,7 +13,8 @@ func Exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE PROGRAM ARGS")
 	}
-	err, code := ts.Exec(args[1], args[2:]...), 0
+	err := ts.Exec(args[1], args[2:]...)
+	code := 0
 	if exitErr, ran := errors.AsType[*exec.ExitError](err); ran {
 		code = exitErr.ExitCode()
 	} else {

@@ -52,7 +52,8 @@ func Parse(t testing.TB, b []byte) Parsed {
 		case tag&7 == 0:
 			p.Varints[number] = append(p.Varints[number], v)
 		case tag&7 == 2 && v <= uint64(len(b)):
-			p.Bytes[number], b = append(p.Bytes[number], b[:v]), b[v:]
+			p.Bytes[number] = append(p.Bytes[number], b[:v])
+			b = b[v:]
 		default:
 			t.Fatalf("field %d: wire type %d, value %d, %d bytes left", number, tag&7, v, len(b))
 		}
