@@ -15,7 +15,7 @@ import (
 const maxDialsPerRequest = 100
 
 func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
-	addresses, err := s.readList(w, r)
+	addresses, err := s.readStringList(w, r)
 	if err != nil {
 		return err
 	}
@@ -31,21 +31,23 @@ func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
 			return badRequest(err)
 		}
 		p = s.addStaticPeer(p)
-		// A light client dials for each request, and the node redials its configured peers itself.
+		// A light client (noRelay) needs no redial, because it dials whenever a request needs a server. The node
+		// already redials the peers in node.Options.Peers.
 		if !s.noRelay && !slices.Contains(s.configuredPeers, p.ID) {
-			s.redial(p)
+			s.keepConnected(p)
 		}
 	}
-	return succeed(w, nil)
+	return writeOKIfNoError(w, nil)
 }
 
-// redialTimeout is how long the node redials an unreachable peer that a request has added. No route removes a peer,
-// so the redials must end by themselves. nwaku gives up after five attempts, which take nearly as long.
+// redialTimeout is how long the node keeps redialing an unreachable peer that POST /admin/v1/peers has added. The API
+// cannot remove a peer, so the redials need a time limit. nwaku gives up after five attempts, which take nearly as
+// long.
 const redialTimeout = 3 * time.Hour
 
-// redial keeps p connected in the background. It replaces an earlier redial of the same peer, which may know fewer
-// addresses or may have given up.
-func (s *Server) redial(p peer.AddrInfo) {
+// keepConnected starts a goroutine that redials p whenever the connection is lost. It cancels any earlier goroutine
+// for the same peer, which may know fewer addresses or may have given up.
+func (s *Server) keepConnected(p peer.AddrInfo) {
 	if ctx, end, ok := s.redials.Start(context.Background(), p.ID); ok {
 		go func() {
 			defer end()
@@ -62,7 +64,8 @@ func parsePeer(address string) (peer.AddrInfo, error) {
 	return *p, nil
 }
 
-// dial connects to p. It bypasses the host's backoff, which would make a dial fail soon after a failed one.
+// dial connects to p. It bypasses libp2p's dial backoff, which would refuse to dial a peer whose last dial has just
+// failed.
 func (s *Server) dial(ctx context.Context, p peer.AddrInfo) error {
 	return s.node.Connect(network.WithForceDirectDial(ctx, "asked for by a request"), p)
 }
@@ -108,5 +111,5 @@ func (s *Server) setLogLevel(w http.ResponseWriter, r *http.Request) error {
 		return errorf(http.StatusNotFound, "the log level of this node is fixed")
 	}
 	s.options.Level.Set(level)
-	return succeed(w, nil)
+	return writeOKIfNoError(w, nil)
 }

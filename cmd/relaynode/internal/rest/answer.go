@@ -38,23 +38,23 @@ func StatusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-// peerStatus returns the HTTP status for the code with which a peer refused a request. Peers' codes mean the same as
-// HTTP's.
-func peerStatus(code uint32) int {
+// peerCodeToHTTPStatus returns the HTTP status for the code with which a peer refused a request. The Waku protocols
+// use HTTP's error codes, so a code from 400 to 599 is passed on unchanged.
+func peerCodeToHTTPStatus(code uint32) int {
 	if code < 400 || code > 599 {
 		return http.StatusInternalServerError
 	}
 	return int(code)
 }
 
-// writeError answers with err in plain text. It escapes the text, which may quote a peer and which curl would print
-// to a terminal.
+// writeError answers with err in plain text. It escapes the text, because the text may contain words from a peer and
+// curl would print them to a terminal.
 func writeError(w http.ResponseWriter, err error) {
 	writeText(w, StatusOf(err), escape.Text(err.Error()))
 }
 
-// succeed answers "OK" if err is nil, and otherwise writes nothing. It returns err.
-func succeed(w http.ResponseWriter, err error) error {
+// writeOKIfNoError answers "OK" if err is nil, and otherwise writes nothing. It returns err.
+func writeOKIfNoError(w http.ResponseWriter, err error) error {
 	if err == nil {
 		writeText(w, http.StatusOK, "OK")
 	}

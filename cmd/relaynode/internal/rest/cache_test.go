@@ -16,7 +16,9 @@ func TestCacheDropsUnwatchedFirst(t *testing.T) {
 	add := func(contentTopics ...string) {
 		for _, name := range contentTopics {
 			now++
-			c.add(received{key: message.Key{Timestamp: now}, topic: "shard", message: &pb.WakuMessage{ContentTopic: name}})
+			c.add(received{
+				key: message.Key{Timestamp: now}, pubsubTopic: "shard", message: &pb.WakuMessage{ContentTopic: name},
+			})
 		}
 	}
 	poll := func(name string, wantDropped uint64, want ...int64) {

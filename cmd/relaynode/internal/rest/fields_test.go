@@ -15,14 +15,14 @@ func TestJSONCarriesEveryField(t *testing.T) {
 	s := new(Server)
 	for _, f := range fieldtest.All(t) {
 		want := f.Message(t)
-		answer, err := json.Marshal(s.answerMessage(want, proofIfAny))
+		answer, err := json.Marshal(s.toJSONMessage(want, proofIfNotEmpty))
 		if err != nil {
 			t.Fatal(err)
 		}
 		var request Message
 		if err := request.read(answer); err != nil {
 			t.Errorf("%v: add the field %s to Message.read in message.go", err, f.Name())
-		} else if got := s.wireMessage(&request); !proto.Equal(got, want) {
+		} else if got := s.toProtoMessage(&request); !proto.Equal(got, want) {
 			t.Errorf("%s gives %v: add the field %s to Message, answerMessage and wireMessage in message.go, "+
 				"or omit it in this test", answer, got, f.Name())
 		}

@@ -19,7 +19,7 @@ const unknownRequestID = "unknown"
 
 // answerFilter writes the answer of a filter route, which is JSON even for an error. It always returns nil.
 func answerFilter(w http.ResponseWriter, id string, err error) error {
-	if err = noServiceAs(http.StatusServiceUnavailable, err); err != nil {
+	if err = withNoServerStatus(http.StatusServiceUnavailable, err); err != nil {
 		writeJSON(w, StatusOf(err), filterAnswer{id, err.Error()})
 	} else {
 		writeJSON(w, http.StatusOK, filterAnswer{id, "OK"})
@@ -37,8 +37,9 @@ func (s *Server) unsubscribeFilter(w http.ResponseWriter, r *http.Request) error
 	return s.changeFilter(w, r, s.filters.unsubscribe)
 }
 
+// changeFilter serves a request to subscribe or unsubscribe: it calls change with the topics in the body.
 func (s *Server) changeFilter(w http.ResponseWriter, r *http.Request, change func(context.Context, criteria) error) error {
-	body, err := s.readBody(w, r)
+	body, err := s.readJSONBody(w, r)
 	if err != nil {
 		return answerFilter(w, unknownRequestID, err)
 	}
@@ -63,7 +64,7 @@ func (s *Server) changeFilter(w http.ResponseWriter, r *http.Request, change fun
 }
 
 func (s *Server) unsubscribeFilterAll(w http.ResponseWriter, r *http.Request) error {
-	body, err := s.readBody(w, r)
+	body, err := s.readJSONBody(w, r)
 	var id string
 	if err == nil {
 		err = badRequest(readObject(body, map[string]fieldDecoder{"requestId": decodeInto(&id, "a string")}, "requestId"))
@@ -79,13 +80,14 @@ func (s *Server) pingFilter(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) pollFilter(w http.ResponseWriter, r *http.Request) error {
-	return s.poll(w, s.pushed, selector{content: r.PathValue("contentTopic")}, proofNever, http.StatusBadRequest)
+	return s.poll(w, s.filterCache, selector{content: r.PathValue("contentTopic")}, proofNever, http.StatusBadRequest)
 }
 
-// criteria are content topics by pubsub topic.
+// criteria describes a set of filter subscriptions. It maps each pubsub topic to its content topics.
 type criteria map[string][]string
 
-// criteriaFor pairs each content topic with each pubsub topic or, if pubsub is empty, with the content topic's shard.
+// criteriaFor pairs each content topic with each pubsub topic. If pubsub is empty, it pairs each content topic with
+// the pubsub topic that autosharding assigns to it.
 func (s *Server) criteriaFor(pubsub, content []string) (criteria, error) {
 	switch {
 	case len(content) == 0:
@@ -101,8 +103,8 @@ func (s *Server) criteriaFor(pubsub, content []string) (criteria, error) {
 		if err := checkContentTopic(c); err != nil {
 			return nil, err
 		}
-		for _, named := range pubsub {
-			topic, err := s.topicFor(named, c)
+		for _, requested := range pubsub {
+			topic, err := s.topicFor(requested, c)
 			if err != nil {
 				return nil, err
 			}

@@ -51,7 +51,7 @@ func TestFilter(t *testing.T) {
 	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
 	stream.next().has(200, onShard0)
 	light.get("/filter/v2/messages/"+url.PathEscape(onShard0)).has(200, "aGk=")
-	eventually(t, func() bool { held, _ := light.pushed.stats(); return held == 1 })
+	eventually(t, func() bool { held, _ := light.filterCache.stats(); return held == 1 })
 	light.get(poll).is(200, "["+hello+"]")
 	light.get(poll).is(200, "[]")
 

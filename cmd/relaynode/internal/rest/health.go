@@ -15,11 +15,11 @@ import (
 
 // nwaku's words for the health of a node or a protocol.
 const (
-	initializing = "INITIALIZING"
-	ready        = "READY"
-	notReady     = "NOT_READY"
-	notMounted   = "NOT_MOUNTED"
-	shuttingDown = "SHUTTING_DOWN"
+	healthInitializing = "INITIALIZING"
+	healthReady        = "READY"
+	healthNotReady     = "NOT_READY"
+	healthNotMounted   = "NOT_MOUNTED"
+	healthShuttingDown = "SHUTTING_DOWN"
 )
 
 type healthAnswer struct {
@@ -31,29 +31,30 @@ type healthAnswer struct {
 // protocolHealth maps a protocol's name to its health. If the protocol is not ready, the key "desc" has the reason.
 type protocolHealth map[string]string
 
-// healthOf returns the health of a protocol. problem says why the protocol is not ready, and is "" if it is ready.
+// healthOf returns the health of a protocol. mounted is nwaku's word for a protocol that the node runs. problem says
+// why the protocol is not ready, and is "" if it is ready.
 func healthOf(name string, mounted bool, problem string) protocolHealth {
 	switch {
 	case !mounted:
-		return protocolHealth{name: notMounted}
+		return protocolHealth{name: healthNotMounted}
 	case problem != "":
-		return protocolHealth{name: notReady, "desc": problem}
+		return protocolHealth{name: healthNotReady, "desc": problem}
 	}
-	return protocolHealth{name: ready}
+	return protocolHealth{name: healthReady}
 }
 
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	h := healthAnswer{Connection: "Disconnected", Protocols: []protocolHealth{}}
 	switch s.checkRunning() {
 	case errStarting:
-		h.Node = initializing
+		h.Node = healthInitializing
 	case errStopping:
-		h.Node = shuttingDown
+		h.Node = healthShuttingDown
 	default:
 		var problem string
-		h.Node = ready
+		h.Node = healthReady
 		if s.node.Readiness() != nil {
-			h.Node = notReady
+			h.Node = healthNotReady
 			problem = fmt.Sprint(s.node.Readiness())
 		}
 		h.Connection = s.connectionStatus()
@@ -63,7 +64,8 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// connectionStatus returns "Connected" if the node can send and receive on all its topics.
+// connectionStatus returns "Disconnected" if the node has no peer, "Connected" if it can send and receive on all its
+// topics, and "PartiallyConnected" otherwise.
 func (s *Server) connectionStatus() string {
 	if len(s.node.Host().Network().Peers()) == 0 {
 		return "Disconnected"
@@ -86,7 +88,7 @@ func (s *Server) connectionStatus() string {
 // clientProblem returns why the client of protocol p is not ready, or "" if it is ready.
 func (s *Server) clientProblem(p protocol.ID) string {
 	if len(s.connectedServers(p, "")) == 0 {
-		return noServiceError(p).Error()
+		return noServerError(p).Error()
 	}
 	return ""
 }
@@ -102,8 +104,8 @@ func (s *Server) protocolsHealth(archiveProblem string) []protocolHealth {
 		healthOf("Rln Relay", false, ""),
 		healthOf("Store", s.node.Archive() != nil, archiveProblem),
 		healthOf("Filter", s.node.Filter() != nil, ""),
-		healthOf("Lightpush", s.serves(lightpush.Protocol), relayProblem),
-		healthOf("Legacy Lightpush", s.serves(lightpush.LegacyProtocol), relayProblem),
+		healthOf("Lightpush", s.servesProtocol(lightpush.Protocol), relayProblem),
+		healthOf("Legacy Lightpush", s.servesProtocol(lightpush.LegacyProtocol), relayProblem),
 		healthOf("Peer Exchange", false, ""),
 		healthOf("Rendezvous", false, ""),
 		healthOf("Mix", false, ""),
@@ -114,7 +116,7 @@ func (s *Server) protocolsHealth(archiveProblem string) []protocolHealth {
 	}
 }
 
-func (s *Server) serves(p protocol.ID) bool {
+func (s *Server) servesProtocol(p protocol.ID) bool {
 	return slices.Contains(s.node.Host().Mux().Protocols(), p)
 }
 

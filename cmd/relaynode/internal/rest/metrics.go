@@ -16,7 +16,7 @@ type collector struct{ *Server }
 func (c collector) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeByCollect(c, out) }
 
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	for name, cache := range map[string]*cache{"relay": c.relayed, "filter": c.pushed} {
+	for name, cache := range map[string]*cache{"relay": c.relayCache, "filter": c.filterCache} {
 		held, dropped := cache.stats()
 		out <- prometheus.MustNewConstMetric(descCached, prometheus.GaugeValue, float64(held), name)
 		out <- prometheus.MustNewConstMetric(descDropped, prometheus.CounterValue, float64(dropped), name)

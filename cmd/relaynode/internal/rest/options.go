@@ -14,22 +14,22 @@ import (
 // DefaultAddress is where nwaku serves its API, and where clients look first.
 const DefaultAddress = "127.0.0.1:8645"
 
-// Bounds of Options.
+// The default and the maximum of Options.Cache, and the minimum length of Options.Token.
 const (
 	DefaultCache = 50 // as in nwaku
 	MaxCache     = 10_000
 	MinToken     = 16 // characters
 )
 
-// Options say who may use a Server. The zero value admits every program that reaches the
-// server by its own address, and no web page.
+// Options configure a Server, mainly who may use it. The zero value allows every program that names the server's own
+// address in the Host header, and allows no web page.
 type Options struct {
 	Token   string   // required as "Authorization: Bearer TOKEN"; if empty, no token is required
 	Hosts   []string // names allowed in the Host header besides the server's own address and localhost
-	Origins []string // web pages that may use the API: see CheckOrigin
+	Origins []string // the origins of the web pages that may use the API; CheckOrigin gives the syntax
 
-	Cache   int            // capacity in messages of each poll cache (relay and filter); 0: DefaultCache
-	Version string         // answered at /version
+	Cache   int            // how many messages are kept for polling, for relay and for filter each; 0: DefaultCache
+	Version string         // the text that GET /version returns
 	Level   *slog.LevelVar // the node's log level, which /admin/v1/log-level sets; if nil, the level is fixed
 
 	// Tests lower these values. Zero means defaultPingInterval and defaultMaxQueueBytes.
@@ -55,7 +55,7 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// CheckCache returns an error unless n may be Options.Cache.
+// CheckCache returns an error unless n is a valid Options.Cache.
 func CheckCache(n int) error {
 	if n < 0 || n > MaxCache {
 		return fmt.Errorf("a cache of %d messages: want 1 to %d", n, MaxCache)
@@ -63,7 +63,7 @@ func CheckCache(n int) error {
 	return nil
 }
 
-// CheckToken returns an error unless token may be Options.Token. The error does not contain the token.
+// CheckToken returns an error unless token is a valid Options.Token. The error does not contain the token.
 func CheckToken(token string) error {
 	if len(token) < MinToken || strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return fmt.Errorf("the token must be one word of at least %d ASCII characters; make one with: openssl rand -hex 32", MinToken)
@@ -73,7 +73,7 @@ func CheckToken(token string) error {
 
 // ReadToken returns the token in a file, without the white space around it.
 func ReadToken(file string) (string, error) {
-	if file == textfile.Stdin { // the publish command reads its messages from standard input
+	if file == textfile.Stdin { // refuse standard input, from which the publish command reads its messages
 		return "", fmt.Errorf("%q: %w", file, os.ErrNotExist)
 	}
 	text, err := textfile.Read(file)

@@ -20,7 +20,7 @@ import (
 	"github.com/msgpath/msgpath/waku/store"
 )
 
-// peerInfo is a peer in the admin routes.
+// peerInfo describes a peer in the answers of the /admin/v1 routes.
 type peerInfo struct {
 	Multiaddr string        `json:"multiaddr"`
 	Protocols []protocol.ID `json:"protocols"`
@@ -31,7 +31,7 @@ type peerInfo struct {
 	Score     *float64      `json:"score,omitempty"`
 }
 
-const connected = "Connected"
+const stateConnected = "Connected"
 
 type shardPeers struct {
 	Shard uint16     `json:"shard"`
@@ -56,12 +56,12 @@ func (s *Server) describePeers(ids ...peer.ID) []peerInfo {
 		agent, _ := h.Peerstore().Get(id, "AgentVersion")
 		slices.Sort(protocols)
 		p := peerInfo{
-			Multiaddr: fmt.Sprintf("%v/p2p/%v", s.addressOf(id), id), Protocols: notNull(protocols),
-			Shards: notNull(s.node.PeerShards(id)), Connected: "NotConnected", Origin: "UnknownOrigin",
+			Multiaddr: fmt.Sprintf("%v/p2p/%v", s.addressOf(id), id), Protocols: emptyIfNil(protocols),
+			Shards: emptyIfNil(s.node.PeerShards(id)), Connected: "NotConnected", Origin: "UnknownOrigin",
 		}
 		p.Agent, _ = agent.(string)
 		if h.Network().Connectedness(id) == network.Connected {
-			p.Connected = connected
+			p.Connected = stateConnected
 		}
 		if _, ok := s.staticPeers.Load(id); ok {
 			p.Origin = "Static"
@@ -76,8 +76,8 @@ func (s *Server) describePeers(ids ...peer.ID) []peerInfo {
 	return peers
 }
 
-// addressOf returns an address of a peer. It prefers one at which the peer can be dialed to the remote address of an
-// inbound connection.
+// addressOf returns an address of a peer, preferably one at which the peer can be dialed. It returns the remote
+// address of an inbound connection only if it knows no other.
 func (s *Server) addressOf(id peer.ID) multiaddr.Multiaddr {
 	var remoteAddr multiaddr.Multiaddr
 	for _, c := range s.node.Host().Network().ConnsToPeer(id) {
@@ -121,8 +121,8 @@ func (s *Server) servicePeers(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// shardInPath returns the shard in the path of r. named is false if the route has no {shard}.
-func shardInPath(r *http.Request) (shard uint16, named bool, err error) {
+// shardInPath returns the shard in the path of r. hasShard is false if the route has no {shard}.
+func shardInPath(r *http.Request) (shard uint16, hasShard bool, err error) {
 	if !strings.HasSuffix(r.Pattern, "{shard}") {
 		return 0, false, nil
 	}
@@ -134,12 +134,12 @@ func shardInPath(r *http.Request) (shard uint16, named bool, err error) {
 }
 
 func (s *Server) connectedPeers(w http.ResponseWriter, r *http.Request) error {
-	shard, named, err := shardInPath(r)
+	shard, hasShard, err := shardInPath(r)
 	if err != nil {
 		return err
 	}
 	writeJSON(w, http.StatusOK, slices.DeleteFunc(s.describePeers(s.knownPeers()...), func(p peerInfo) bool {
-		return p.Connected != connected || named && !slices.Contains(p.Shards, shard)
+		return p.Connected != stateConnected || hasShard && !slices.Contains(p.Shards, shard)
 	}))
 	return nil
 }
@@ -155,7 +155,7 @@ func (s *Server) meshPeers(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) topicPeers(
 	w http.ResponseWriter, r *http.Request, peersOf func(*relay.Relay, string) []peer.ID,
 ) error {
-	shard, named, err := shardInPath(r)
+	shard, hasShard, err := shardInPath(r)
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (s *Server) topicPeers(
 		return errorf(http.StatusServiceUnavailable, "the node runs with --no-relay")
 	}
 	peers := s.peersByShard(peersOf)
-	if named {
+	if hasShard {
 		writeJSON(w, http.StatusOK, shardPeers{shard, s.describePeers(peers[shard]...)})
 		return nil
 	}
@@ -175,7 +175,8 @@ func (s *Server) topicPeers(
 	return nil
 }
 
-// peersByShard returns the peers of each joined topic that is a shard.
+// peersByShard calls peersOf for each shard that the relay has joined, and returns the peers by shard index. It skips
+// pubsub topics that are not shards.
 func (s *Server) peersByShard(peersOf func(*relay.Relay, string) []peer.ID) map[uint16][]peer.ID {
 	peers := make(map[uint16][]peer.ID)
 	if s.noRelay {
@@ -192,7 +193,7 @@ func (s *Server) peersByShard(peersOf func(*relay.Relay, string) []peer.ID) map[
 
 func (s *Server) peerStats(w http.ResponseWriter, _ *http.Request) error {
 	peers := s.describePeers(s.knownPeers()...)
-	byState := map[string]int{connected: 0, "NotConnected": 0, "CanConnect": 0, "CannotConnect": 0}
+	byState := map[string]int{stateConnected: 0, "NotConnected": 0, "CanConnect": 0, "CannotConnect": 0}
 	byProtocol := make(map[string]int)
 	for _, p := range peers {
 		byState[p.Connected]++

@@ -199,7 +199,7 @@ func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			env.SetArrival(arrival)
-			if err := a.receive(absence.Mark(t.Context()), env, a.relayed, true); err != nil {
+			if err := a.receive(absence.Mark(t.Context()), env, a.relayCache, true); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/msgpath/msgpath/waku"
 )
 
-// maxSubscriptions bounds the topics that requests make the node remember. Relay and filter each have this limit.
+// maxSubscriptions is how many subscriptions the node may have through the API, for relay and for filter each. It
+// bounds the memory that clients can make the node use for topics.
 const maxSubscriptions = 2 * waku.MaxShards
 
 // configuredTopics returns the topics that a node joins when it starts.
@@ -27,11 +28,12 @@ func configuredTopics(o node.Options, w *node.WakuOptions) []string {
 	return topics
 }
 
-// checkTopic returns an error unless the node could use a pubsub topic.
-func (s *Server) checkTopic(topic string) error {
+// checkPubsubTopic returns an error unless topic is a valid pubsub topic. In Waku mode it must be a shard of the
+// node's cluster.
+func (s *Server) checkPubsubTopic(topic string) error {
 	w := s.node.Waku()
 	if w == nil {
-		return checkName("pubsub topic", topic, filter.MaxTopicBytes)
+		return checkTopicName("pubsub topic", topic, filter.MaxTopicBytes)
 	}
 	shard, err := waku.ParseTopic(topic)
 	if err == nil && shard.Cluster != w.Cluster {
@@ -41,10 +43,10 @@ func (s *Server) checkTopic(topic string) error {
 }
 
 func checkContentTopic(topic string) error {
-	return checkName("content topic", topic, filter.MaxContentTopicBytes)
+	return checkTopicName("content topic", topic, filter.MaxContentTopicBytes)
 }
 
-func checkName(kind, topic string, maxBytes int) error {
+func checkTopicName(kind, topic string, maxBytes int) error {
 	if strings.TrimSpace(topic) == "" || len(topic) > maxBytes || !utf8.ValidString(topic) {
 		return fmt.Errorf("%s %.64q: want 1 to %d bytes of UTF-8, not blank", kind, topic, maxBytes)
 	}
@@ -61,11 +63,12 @@ func (s *Server) shardOf(contentTopic string) (string, error) {
 	return shard.Topic(), nil
 }
 
-// topicFor returns the pubsub topic for a message. That is named, unless named is empty. Then it is the shard of
-// contentTopic in Waku mode, and the node's only topic otherwise.
-func (s *Server) topicFor(named, contentTopic string) (string, error) {
-	if named != "" {
-		return named, s.checkTopic(named)
+// topicFor returns the pubsub topic for a message, which is requested if that is not empty. The default is the shard
+// of contentTopic in Waku mode. Outside Waku mode it is the topic that the node has joined, and there must be exactly
+// one.
+func (s *Server) topicFor(requested, contentTopic string) (string, error) {
+	if requested != "" {
+		return requested, s.checkPubsubTopic(requested)
 	}
 	if s.node.Waku() != nil {
 		topic, err := s.shardOf(contentTopic)
