@@ -213,7 +213,8 @@ func (s *Server) peerStats(w http.ResponseWriter, _ *http.Request) error {
 
 // countPeers returns the number of peers of each shard and, under totalKey, the number of distinct peers of all shards.
 func countPeers(byShard map[uint16][]peer.ID, totalKey string) map[string]int {
-	counts, distinct := make(map[string]int), make(map[peer.ID]bool)
+	counts := make(map[string]int)
+	distinct := make(map[peer.ID]bool)
 	for shard, peers := range byShard {
 		counts[strconv.Itoa(int(shard))] = len(peers)
 		for _, id := range peers {
