@@ -31,7 +31,7 @@ var sizeUnits = []struct {
 	bytes int64
 }{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"B", 1}, {"", 1}}
 
-// parseMemoryLimit parses a number of bytes as GOMEMLIMIT does. It returns math.MaxInt64 for "off".
+// parseMemoryLimit parses a number of bytes as GOMEMLIMIT does, but refuses 0. It returns math.MaxInt64 for "off".
 func parseMemoryLimit(text string) (bytes int64, err error) {
 	if text == off {
 		return math.MaxInt64, nil

@@ -57,8 +57,8 @@ func openPersistentArchive(ctx context.Context, name string, logger *slog.Logger
 // holdsMoreThan reports whether the messages in b take more than limit bytes. The limit must be small, since it
 // determines how many rows are read.
 //
-// Of the rows read, the archive.DefaultBatch largest are left out of the sum. A node deletes old messages before it
-// inserts a batch and not afterwards, so the archive of a stopped node can exceed the size limit by one batch.
+// Of the rows read, the archive.DefaultBatch largest are left out of the sum. Between its periodic prunes, a node makes
+// room before it inserts a batch, so the archive of a stopped node can exceed the size limit by one batch.
 func holdsMoreThan(ctx context.Context, b archive.Backend, limit int64) (bool, error) {
 	maxRows := int(limit/archive.RowBytes) + 1 + archive.DefaultBatch
 	rows, err := b.Select(ctx, archive.Selection{Sizes: true, Limit: maxRows})
