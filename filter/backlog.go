@@ -6,15 +6,15 @@ import (
 	"github.com/msgpath/msgpath/internal/fifo"
 )
 
-// A backlog bounds the bytes in the peers' queues. Many slow peers with different topics could each
-// fill their own queue, so the limit per peer is lowered while the total is high.
+// A backlog bounds the bytes in the queues of all peers together. Many slow peers with different topics could each
+// fill their own queue, so the byte limit per peer is lowered while the total is high.
 type backlog struct {
 	maxBytesPerPeer int64        // Options.QueueBytes; 0 means no limit
 	minMessages     int          // this many messages may wait for a peer even if they exceed the byte limit
 	totalBytes      atomic.Int64 // size of all queued messages; a message in several queues counts once
 }
 
-// While a backlog holds at least as many bytes as crowdedFullQueues full queues, the byte limit of each peer is
+// While a backlog's totalBytes is at least crowdedFullQueues times maxBytesPerPeer, the byte limit of each peer is
 // divided by crowdedLimitDivisor.
 const (
 	crowdedFullQueues   = 32

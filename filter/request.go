@@ -28,7 +28,7 @@ func refuse(cause Refusal, format string, args ...any) error {
 	return &refusal{cause, fmt.Sprintf(format, args...)}
 }
 
-// Clients of nwaku look for this exact text.
+// errNoSubscriptions has the same text as nwaku's error, because clients written for nwaku look for that text.
 var errNoSubscriptions = refuse(RefuseUnknown, "peer has no subscriptions")
 
 // answer applies a request and writes the answer. A malformed request is answered too. A
@@ -113,20 +113,20 @@ func (s *Server) applyRequest(
 func (s *Server) subscribe(
 	pushCtx context.Context, from peer.ID, sub *subscriber, topics []criterion, now time.Time,
 ) error {
-	first := sub == nil
-	if first {
+	isNewPeer := sub == nil
+	if isNewPeer {
 		sub = &subscriber{
 			peer: from, criteria: make(map[criterion]bool),
-			live: s.live.newQueue(s.opts.Queue), missed: s.missed.newQueue(s.opts.Queue),
+			live: s.liveBacklog.newQueue(s.opts.Queue), missed: s.missedBacklog.newQueue(s.opts.Queue),
 		}
 	}
-	if first && len(s.table.peers) >= s.opts.MaxPeers && len(topics) <= s.opts.MaxTopics {
+	if isNewPeer && len(s.table.peers) >= s.opts.MaxPeers && len(topics) <= s.opts.MaxTopics {
 		s.makeRoom(from)
 	}
 	if err := s.table.checkRoom(sub, topics); err != nil {
 		return refuse(RefuseFull, "no room for the subscription: %v", err)
 	}
-	if first {
+	if isNewPeer {
 		pushCtx, sub.stopPusher = context.WithCancel(pushCtx)
 		s.pushers.Go(func() { s.runPusher(pushCtx, sub) })
 	}
@@ -135,9 +135,10 @@ func (s *Server) subscribe(
 	return nil
 }
 
-// makeRoom tries to remove one peer to make room for newcomer: a disconnected peer, or else one from the IP address
-// with the most subscribers, if that address has at least two more than the newcomer's. So one address cannot fill
-// the table and keep others out, however many peer IDs it has. The caller holds s.mu.
+// makeRoom tries to remove one peer from the full table to make room for newcomer. It prefers a disconnected peer.
+// Otherwise it removes a peer of the IP address with the most subscribers, if that address has at least two more
+// subscribers than the newcomer's address. So one address cannot fill the table and keep others out, however many
+// peer IDs it has. The caller holds s.mu.
 func (s *Server) makeRoom(newcomer peer.ID) {
 	peersPerAddress := make(map[string]int)
 	addresses := make(map[peer.ID]string)

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// Drop is why a copy of a message was not pushed to a peer.
+// Drop is why a copy of a message was not pushed. A copy is one message on its way to one subscribed peer.
 type Drop uint8
 
 const (
@@ -25,7 +25,7 @@ func (d Drop) String() string {
 type Refusal uint8
 
 const (
-	RefuseMalformed Refusal = iota // not a request: 400
+	RefuseMalformed Refusal = iota // the bytes do not decode as a request: 400
 	RefuseInvalid                  // a field is missing or too large: 400
 	RefuseUnknown                  // the peer has no such subscription: 404
 	RefuseFull                     // the server has no room for more subscriptions: 503
@@ -56,7 +56,7 @@ const (
 	RemoveExpired                     // the peer neither subscribed nor pinged within Options.TTL
 	RemoveUnreachable                 // pushes to the peer failed for Options.Unreachable
 	RemoveStopped                     // the server stopped
-	RemoveReplaced                    // the table was full, and a new peer replaced this one
+	RemoveReplaced                    // Options.MaxPeers was reached, and a new peer replaced this one
 	numRemovals
 )
 
@@ -72,8 +72,8 @@ func enumName(typeName string, names []string, i uint8) string {
 	return fmt.Sprintf("%s(%d)", typeName, i)
 }
 
-// Stats are the counts of a Server since it was made. Whenever no copy waits or is
-// being written,
+// Stats are the counts of a Server since it was made. A copy is one message on its way to one subscribed peer.
+// Whenever no copy is queued or being written,
 //
 //	Copies = Pushed + the sum of Dropped.
 type Stats struct {
@@ -81,9 +81,9 @@ type Stats struct {
 	Topics      int // subscriptions of these peers: pairs of pubsub and content topic
 	Waiting     int // copies in the queues of these peers
 
-	Due       uint64 // messages with subscribers that became due to be pushed
-	Repeated  uint64 // messages with subscribers that had already become due within Options.Window
-	Forgotten uint64 // messages forgotten early, because there were more than Options.WindowHashes
+	Due       uint64 // messages with subscribers that Match marked as due to be pushed
+	Repeated  uint64 // messages with subscribers that Match skipped, having marked them within Options.Window
+	Forgotten uint64 // messages forgotten before Options.Window had passed, to stay within Options.WindowHashes
 
 	Copies  uint64           // copies of due messages, one for each subscriber
 	Pushed  uint64           // copies written to their peers' streams

@@ -187,7 +187,7 @@ func TestQueueBytes(t *testing.T) {
 	wiretest.Ask(t, f.host, s.host, SubscribeProtocol, wiretest.Fields{}.Text(1, "id").Varint(2, 3))
 	close(reads)
 	_ = s.Close() // waits until the queue is emptied
-	if left := s.live.totalBytes.Load(); left != 0 {
+	if left := s.liveBacklog.totalBytes.Load(); left != 0 {
 		t.Errorf("%d bytes count as waiting for a peer that is gone", left)
 	}
 

@@ -7,14 +7,15 @@ import (
 	"github.com/msgpath/msgpath/internal/identity"
 )
 
-// window remembers for ttl which messages became due to be pushed, so that no message is pushed twice in that time.
-// It remembers at most maxMessages of them.
+// A window keeps a message from being pushed twice within ttl. Server.Match calls markDue to mark a message as due to
+// be pushed, and Server.Push calls takeDue before it pushes. The window remembers each marked message for ttl, but at
+// most maxMessages of them.
 type window struct {
 	ttl         time.Duration
 	maxMessages int
 
 	mu        sync.Mutex
-	due       map[identity.ID]bool // false once takeDue has reported the message as due
+	due       map[identity.ID]bool // true from markDue until takeDue, then false until the message is forgotten
 	marked    []dueMark            // the keys of due, oldest first
 	forgotten uint64               // messages forgotten early, because there were too many
 }

@@ -17,8 +17,8 @@ const (
 	DefaultShards = 8
 )
 
-// ErrGeneration is wrapped by Autoshard's error for a well-formed content topic of a
-// generation other than 0, for which no rule is defined.
+// ErrGeneration is wrapped by Autoshard's error for a well-formed content topic whose generation is not 0. The
+// generation is the optional number in front, as in "/1/app/1/name/proto". Autosharding is defined only for 0.
 var ErrGeneration = errors.New("only generation 0 is supported")
 
 // A Shard is one pubsub topic of a cluster.

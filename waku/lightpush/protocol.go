@@ -14,7 +14,7 @@ const (
 	LegacyProtocol protocol.ID = "/vac/waku/lightpush/2.0.0-beta1"
 )
 
-// The call sites under which this package's work on messages is counted.
+// Call sites under which package counters records this package's work on messages, such as decoding and encoding.
 var (
 	siteServer = counters.NewSite("lightpush.server")
 	siteClient = counters.NewSite("lightpush.client")
@@ -25,10 +25,10 @@ const (
 	StatusOK              = 200
 	StatusBadRequest      = 400 // the request does not decode, or lacks something
 	StatusTooLarge        = 413
-	StatusInvalidMessage  = 420 // also if no pubsub topic is given and none can be computed
+	StatusInvalidMessage  = 420 // also if the request has no pubsub topic and the content topic gives no shard
 	StatusTopicNotServed  = 421
 	StatusTooManyRequests = 429
-	StatusInternal        = 500 // as in nwaku, for autosharding a content topic of a generation above 0
+	StatusInternal        = 500 // as in nwaku, if autosharding fails with waku.ErrGeneration
 	StatusUnavailable     = 503
 	StatusNoPeers         = 505 // the message went to no relay peer
 )

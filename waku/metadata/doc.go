@@ -12,7 +12,7 @@
 //
 // # Limits
 //
-// nwaku reads at most 1,024 bytes, and each shard is written twice, since no one field is read by all
+// nwaku reads at most 1,024 bytes. Each shard is written to two protobuf fields, since no one field is read by all
 // implementations. So a node with more than 203 shards may announce only its lowest ones, and then logs a warning.
 // A Service reads messages of up to 8 KiB, which is enough for all 1,024 shards. An exchange times out after 10 s.
 package metadata

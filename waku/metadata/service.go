@@ -29,17 +29,17 @@ const Protocol protocol.ID = "/vac/waku/metadata/1.0.0"
 
 const (
 	exchangeTimeout   = 10 * time.Second
-	lingerTimeout     = time.Second // how long a peer of another cluster gets to read the answer
+	lingerTimeout     = time.Second // how long a peer of another cluster has to read our answer before we disconnect
 	shardPollInterval = time.Second // how often Options.Shards is compared with the shards last announced
 	maxForeignPeers   = 1024        // how many peers of other clusters are remembered
 )
 
-// Options say what a Service tells its peers. The zero value is a light client in cluster 0.
+// Options hold the metadata that a Service sends to its peers. The zero value describes a light client in cluster 0.
 type Options struct {
 	Cluster uint16
-	// Shards returns the shards that the node currently relays, in ascending order. It must include a shard before
-	// the node subscribes to the shard's topic, because the subscription makes go-waku request the metadata again.
-	// If Shards is nil, the node has no shards.
+	// Shards returns the shards that the node currently relays, in ascending order. A new shard must appear in the
+	// result before the node subscribes to the shard's topic, because go-waku peers request the metadata again when
+	// they see the subscription. If Shards is nil, the node has no shards.
 	Shards func() []uint16
 	Logger *slog.Logger // nil discards the log
 }
@@ -90,7 +90,7 @@ func New(h host.Host, o Options) (*Service, error) {
 // Ready returns a channel that is closed once Run is ready to answer requests.
 func (s *Service) Ready() <-chan struct{} { return s.life.Ready() }
 
-// Run asks and answers peers until ctx ends or Close is called, and then returns nil. A Service runs once.
+// Run exchanges metadata with peers until ctx ends or Close is called, and then returns nil. A Service runs once.
 func (s *Service) Run(ctx context.Context) error {
 	ctx, end, err := s.life.Start(ctx)
 	if err != nil {
@@ -144,8 +144,8 @@ func (s *Service) Shards(p peer.ID) (shards []uint16, known bool) {
 	return slices.Clone(shards), known
 }
 
-// Foreign reports whether a peer named another cluster when it was last connected. The last 1,024 such
-// peers are remembered.
+// Foreign reports whether a peer announced a cluster other than this node's when it was last connected. The last
+// 1,024 such peers are remembered.
 func (s *Service) Foreign(p peer.ID) bool { return s.foreignPeers.Contains(p) }
 
 // Stats returns the counts so far.
@@ -174,8 +174,8 @@ func (s *Service) drainExchanges() {
 	s.exchanges.Wait()
 }
 
-// announceShards sends a request to every peer, since that is the only way to announce the node's shards unasked.
-// It returns the current shards.
+// announceShards sends a request to every peer, and returns the node's current shards. A request carries the sender's
+// shards, and the protocol has no other way to tell a peer about them unless the peer asks.
 func (s *Service) announceShards(ctx context.Context) (announced []uint16) {
 	announced = s.opts.Shards()
 	if _, numShards := (info{cluster: uint64(s.opts.Cluster), shards: announced}).encode(); numShards < len(announced) {
@@ -188,9 +188,9 @@ func (s *Service) announceShards(ctx context.Context) (announced []uint16) {
 	return announced
 }
 
-// askNewPeer sends a request to a peer that has just connected, and a second one if the peer has no shards, which
-// marks a light client. If js-waku sends its own request at the same moment, it may use the stream of this node's
-// request for that, read nothing, and conclude that the node has no shards.
+// askNewPeer sends a request to a peer that has just connected. If the peer has no shards, and so is a light client,
+// it sends a second request as a workaround for js-waku. When js-waku makes its own request at the same moment, it may
+// send it on the stream that this node opened, read no answer there, and conclude that the node has no shards.
 func (s *Service) askNewPeer(ctx context.Context, p peer.ID) {
 	s.ask(ctx, p)
 	if shards, known := s.Shards(p); known && len(shards) == 0 {
@@ -250,7 +250,7 @@ func (s *Service) answer(ctx context.Context, st network.Stream) {
 	if err := s.writeOwnInfo(st); err != nil {
 		_ = st.Reset()
 	}
-	if !sameCluster { // closing the connection at once could lose the answer, which tells the peer why
+	if !sameCluster { // let the peer read the answer before we disconnect it, so that it learns the reason
 		_ = st.CloseWrite()
 		_ = st.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = st.Read(make([]byte, 1))
@@ -275,7 +275,7 @@ func (s *Service) recordPeer(conn network.Conn, theirs info) (sameCluster bool) 
 		return true
 	}
 	if lastConnID, _ := s.foreignPeers.Peek(p); lastConnID == conn.ID() {
-		return false // the exchange in the other direction has already counted this drop
+		return false // an earlier exchange on this connection, in either direction, has counted the drop
 	}
 	s.foreignPeers.Add(p, conn.ID())
 	s.tally.dropped.Add(1)

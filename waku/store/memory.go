@@ -8,17 +8,17 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// memoryBudget bounds the bytes of the pages that are being read or written. An eighth is for small pages,
-// so that they do not queue behind large ones whose peers read slowly.
+// memoryBudget bounds the total bytes of the result pages that are being read from the archive or written to peers.
+// An eighth of it is set aside for small pages, so that they do not queue behind large ones whose peers read slowly.
 type memoryBudget struct {
 	small, large *pool
-	searches     *pool // has no bytes; only limits each peer to one archive search at a time
+	searches     *pool // a pool of size 0, used only to limit each peer to one archive search at a time
 }
 
 // A page counts as small if at least minSmallPagesPerPool pages of its size fit into the small pool.
 const minSmallPagesPerPool = 32
 
-func newMemory(bytes int64) memoryBudget {
+func newMemoryBudget(bytes int64) memoryBudget {
 	return memoryBudget{small: newPool(bytes / 8), large: newPool(bytes - bytes/8), searches: newPool(0)}
 }
 
@@ -27,7 +27,7 @@ type reservation struct {
 	memory       memoryBudget
 	peer         peer.ID
 	maxPageBytes int64  // most bytes of messages that the peer accepts in a page
-	releaseHeld  func() // nil if no memory is held
+	releaseHeld  func() // returns the reserved bytes to their pool; nil if none are reserved
 }
 
 // beginSearch waits until no other request of the peer is searching the archive, because a search for a rare topic can
@@ -58,8 +58,8 @@ func (r *reservation) release() {
 	}
 }
 
-// A pool lends memory to one page of each peer at a time, so that no peer can take all of it. A request has its
-// peer's turn while it holds or waits for the pool's bytes.
+// A pool is a number of bytes from which requests reserve memory. The requests of one peer take turns, so that no peer
+// can take the whole pool with many requests. A turn lasts while its request waits for the bytes or holds them.
 type pool struct {
 	size  int64
 	bytes *semaphore.Weighted
@@ -72,7 +72,8 @@ func newPool(size int64) *pool {
 	return &pool{size: size, bytes: semaphore.NewWeighted(size), turns: make(map[peer.ID]chan struct{})}
 }
 
-// acquire waits for the peer's turn, and then reserves the given number of bytes, or the whole pool if that is less.
+// acquire waits until no other request of the peer has a turn. It then reserves the given number of bytes, or the whole
+// pool if that is less.
 func (p *pool) acquire(ctx context.Context, id peer.ID, bytes int64) (release func(), err error) {
 	for otherTurn := p.tryBeginTurn(id); otherTurn != nil; otherTurn = p.tryBeginTurn(id) {
 		select {

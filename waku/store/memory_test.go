@@ -19,7 +19,7 @@ import (
 func TestMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const fullPage = 15 << 20
-		m := newMemory(128 << 20)
+		m := newMemoryBudget(128 << 20)
 		var held []*reservation
 		gets := func(p peer.ID, bytes int64) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -88,7 +88,7 @@ func TestUnreadPageHoldsItsMemory(t *testing.T) {
 
 func TestOneScanForEachPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(1 << 20)
+		m := newMemoryBudget(1 << 20)
 		scan := func(p peer.ID) (func(), error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
