@@ -39,7 +39,8 @@ func ParseTopic(topic string) (Shard, error) {
 	cluster, clusterErr := strconv.ParseUint(clusterText, 10, 16)
 	index, indexErr := strconv.ParseUint(indexText, 10, 16)
 	s := Shard{Cluster: uint16(cluster), Index: uint16(index)}
-	if clusterErr != nil || indexErr != nil || index >= MaxShards || s.Topic() != topic {
+	valid := clusterErr == nil && indexErr == nil && index < MaxShards && s.Topic() == topic
+	if !valid {
 		return Shard{}, fmt.Errorf("waku: parse pubsub topic %.64q: want %sCLUSTER/SHARD with a cluster from 0 to 65535 and a shard from 0 to %d",
 			topic, topicPrefix, MaxShards-1)
 	}

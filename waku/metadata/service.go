@@ -222,7 +222,8 @@ func (s *Service) request(ctx context.Context, p peer.ID) (theirs info, conn net
 	if err != nil {
 		return info{}, nil, err
 	}
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
+	stopAutoReset := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stopAutoReset()
 	if err = s.writeOwnInfo(st); err == nil {
 		theirs, err = readInfo(st)
 	}
@@ -237,7 +238,8 @@ func (s *Service) request(ctx context.Context, p peer.ID) (theirs info, conn net
 func (s *Service) answer(ctx context.Context, st network.Stream) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
+	stopAutoReset := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stopAutoReset()
 	theirs, err := readInfo(st)
 	if err != nil {
 		s.tally.refused.Add(1)

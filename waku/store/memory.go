@@ -42,7 +42,8 @@ func (r *reservation) beginSearch(ctx context.Context) (end func(), err error) {
 // resize releases the memory that r holds, and waits until it can reserve the given number of bytes.
 func (r *reservation) resize(ctx context.Context, bytes int64) (err error) {
 	r.release()
-	switch small := r.memory.small; {
+	small := r.memory.small
+	switch {
 	case bytes > small.size/minSmallPagesPerPool:
 		r.releaseHeld, err = r.memory.large.acquire(ctx, r.peer, bytes)
 	case bytes > 0:
