@@ -1,7 +1,8 @@
 package fence
 
 // Token returns a loan of b, the result of Scanner.Bytes: a copy whose use after the next Scan is reported. Scan has
-// already lent the token, but only the new loan records the source line that calls Bytes.
+// already lent the token, but only the new loan records the source line that calls Bytes. Like lendBuffered, Token
+// makes no loan if this call is not sampled or the bytes cannot be lent.
 func Token(b []byte) []byte {
 	if arena == nil || len(b) == 0 {
 		return b

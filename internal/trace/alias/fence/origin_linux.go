@@ -28,8 +28,8 @@ func (l *loan) endIfChanged() {
 }
 
 // inheritRelease replaces the ending of a view that was overwritten, if its origin has since been released, as by Put.
-// The release must win: package alias accepts a use after an overwrite if a test needs the sharing, but never accepts
-// a use after a release.
+// The release must win: for package alias, a test that needs the sharing excuses a use after an overwrite, but not a
+// use after a release.
 func (l *loan) inheritRelease() {
 	if l.ending == notEnded || l.ending.isRelease() {
 		return
