@@ -1,9 +1,9 @@
-// Package corpus records the messages that a node received in files, so that a benchmark can
-// run with real traffic.
+// Package corpus records the messages that a node receives, so that a benchmark can run with real traffic.
+// A corpus is a file of such messages.
 //
 // [Writer.Record] queues a message and never blocks, [Writer.Run] writes the queue, and [Read]
 // returns the messages in the order of arrival. For a file that is truncated, corrupt or not a
-// corpus, Read returns an error with the record and its offset.
+// corpus, Read returns an error that says where in the file it stopped.
 //
 // # Format
 //
@@ -26,9 +26,9 @@
 //
 // # Files
 //
-// FILE stands for Options.Path. A file has at most Options.MaxBytes. When FILE is full, and when a new
-// Writer finds that it exists, FILE becomes FILE.1, FILE.1 becomes FILE.2 and so on, and the oldest file
-// beyond Options.Files is removed. A file that is not a corpus is never renamed or removed.
+// FILE stands for Options.Path. A file has at most Options.MaxBytes. The files are rotated when FILE is full, and
+// when Create finds that FILE exists: FILE becomes FILE.1, FILE.1 becomes FILE.2 and so on. If there are already
+// Options.Files files, the oldest is removed. A file that is not a corpus is never renamed or removed.
 //
 // Writes are buffered, and flushed every second, when the file is full and at Close. A killed process loses
 // the unflushed messages and leaves a file without an end mark. Read returns that file's complete records
@@ -36,10 +36,10 @@
 //
 // # Run, Close and failure
 //
-// [Create] opens the file and starts nothing. Run writes until its context ends or Close is
-// called, and then the messages that are still queued. Close ends Run, waits for it, and closes the file. A
-// failed write turns recording off: it is logged once, later messages count as Failed, and Run
-// goes on until it is told to stop.
+// [Create] opens the file and starts no goroutine. Run writes until its context ends or Close is called. Before
+// it returns, it writes the messages that are still queued. Close ends Run, waits for it, and closes the file.
+// A failed write turns recording off: the error is logged once, later messages count in Stats.Failed, and Run
+// keeps running until its context ends or Close is called.
 //
 // # Limits
 //

@@ -49,29 +49,29 @@ func (f *file) close() error {
 // rotate renames FILE (o.Path) to FILE.1, FILE.1 to FILE.2 and so on, up to the first file that does not exist.
 // If all o.Files files exist, it first removes the oldest.
 func (o Options) rotate() error {
-	last := 0
-	for ; last < o.Files; last++ {
-		if err := checkCorpus(o.rotatedPath(last)); errors.Is(err, fs.ErrNotExist) {
+	firstFree := 0
+	for ; firstFree < o.Files; firstFree++ {
+		if err := checkCorpus(o.rotatedPath(firstFree)); errors.Is(err, fs.ErrNotExist) {
 			break
 		} else if err != nil {
 			return err
 		}
 	}
-	if last == o.Files {
-		last--
-		if err := os.Remove(o.rotatedPath(last)); err != nil {
+	if firstFree == o.Files {
+		firstFree--
+		if err := os.Remove(o.rotatedPath(firstFree)); err != nil {
 			return err
 		}
 	}
-	for ; last > 0; last-- {
-		if err := os.Rename(o.rotatedPath(last-1), o.rotatedPath(last)); err != nil {
+	for ; firstFree > 0; firstFree-- {
+		if err := os.Rename(o.rotatedPath(firstFree-1), o.rotatedPath(firstFree)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkCorpus returns an error for a file that is not a corpus, and so must not be renamed or
+// checkCorpus returns an error if the file at path is not a corpus. Such a file must not be renamed or
 // removed. An empty file counts as a corpus whose Writer was killed before it wrote the header.
 func checkCorpus(path string) error {
 	if info, err := os.Lstat(path); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/option"
 )
 
-// Defaults of [Options], and bounds of a [Writer].
+// Defaults of [Options], and limits of a [Writer].
 const (
 	DefaultMaxBytes = 256 << 20
 	DefaultFiles    = 4

@@ -15,9 +15,9 @@ import (
 // errTruncated is wrapped by the error for a file that ends too early.
 var errTruncated = errors.New("truncated")
 
-// Read returns the records of a corpus in the order of arrival. It stops after the first error. The error
-// contains name, the record's number (counted from 1) and its offset, and says whether the file is truncated,
-// corrupt or not a corpus. A file without an end mark counts as truncated. An error from r
+// Read returns the records of the corpus file in r, in the order of arrival. It stops after the first error.
+// The error contains the argument name, the record's number (counted from 1) and its offset, and says whether the
+// file is truncated, corrupt or not a corpus. A file without its final end mark counts as truncated. An error from r
 // is wrapped. The iterator can be used once, and the bytes of its records belong to the caller.
 func Read(r io.Reader, name string) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
@@ -82,12 +82,12 @@ func (d *decoder) next() (r Record, err error) {
 		return Record{}, asTruncated(err, size, n)
 	}
 	sum := d.sum
-	raw := make([]byte, checksumSize)
-	if n, err := d.read(raw); err != nil {
+	checksum := make([]byte, checksumSize)
+	if n, err := d.read(checksum); err != nil {
 		return Record{}, fmt.Errorf("checksum: %w", asTruncated(err, checksumSize, n))
 	}
-	d.sum = sum
-	if got := binary.LittleEndian.Uint32(raw); got != sum {
+	d.sum = sum // undo what read added: the checksum's own bytes are not part of the sum
+	if got := binary.LittleEndian.Uint32(checksum); got != sum {
 		return Record{}, fmt.Errorf("corrupt: its checksum is %08x, its bytes have %08x", got, sum)
 	}
 	if size == 0 { // the end mark

@@ -13,32 +13,34 @@ const (
 	DualWrite = "dual-write" // commits the order, then publishes
 	Outbox    = "outbox"     // commits the order with its message; a dispatcher publishes
 
-	NoCrash      = "none" // valid for both the producer and the consumer
-	BeforeCommit = "before-commit"
-	AfterCommit  = "after-commit" // producer: before publishing; consumer: before acknowledging
-	AfterPublish = "after-publish"
-	BeforeEffect = "before-effect"
-	AfterEffect  = "after-effect"
+	// Crash points: the moments at which the producer or the consumer dies.
+	NoCrash      = "none"          // producer or consumer: does not die
+	BeforeCommit = "before-commit" // producer: before the order is committed
+	AfterCommit  = "after-commit"  // producer: before publishing; consumer: before acknowledging
+	AfterPublish = "after-publish" // producer: after the broker has accepted the message
+	BeforeEffect = "before-effect" // consumer: after receiving the message
+	AfterEffect  = "after-effect"  // consumer: before its commit
 
-	NoDedup     = "no-dedup"
-	Inbox       = "inbox"        // remembers the message in the transaction of the effect
-	SeenCache   = "seen-cache"   // remembers the message in memory
-	ClaimFirst  = "claim-first"  // commits the message's identity, then runs the effect
-	RecordAfter = "record-after" // commits the effect, then the message's identity
+	// Consumers. The effect is what a consumer does for a message, such as billing the order.
+	NoDedup     = "no-dedup"     // runs the effect for every delivery
+	Inbox       = "inbox"        // stores the message's ID in the same transaction as the effect
+	SeenCache   = "seen-cache"   // keeps the message's ID in memory
+	ClaimFirst  = "claim-first"  // commits the message's ID, then runs the effect
+	RecordAfter = "record-after" // commits the effect, then the message's ID
 	AckFirst    = "ack-first"    // acknowledges, then runs the effect
 
 	Database = "database" // the effect is a row in the consumer's database
 	External = "external" // the effect is a call to the API of a third party, the provider
 
 	NoProvider = "n/a"    // the effect is in the database
-	NoKey      = "no-key" // the provider runs each call
+	NoKey      = "no-key" // the provider executes every call, even a repeated one
 	Key        = "key"    // the provider recognises a repeated call by its idempotency key
 )
 
 // MaxExtra is the largest number of extra deliveries in the combinations of All. A Combination may have more.
 const MaxExtra = 3
 
-// Combination says how both sides are built and when they die.
+// Combination is one scenario: how the producer and the consumer are built, and when each of them dies.
 type Combination struct {
 	Producer      string `json:"producer"`
 	ProducerCrash string `json:"producer_crash"`
@@ -46,10 +48,11 @@ type Combination struct {
 	ConsumerCrash string `json:"consumer_crash"` // happens during the first delivery
 	Effect        string `json:"effect"`
 	Provider      string `json:"provider"`
-	Extra         int    `json:"extra"` // deliveries that the broker repeats without a crash
+	Extra         int    `json:"extra"` // number of duplicate deliveries that the broker adds even without a crash
 }
 
-// Example is the combination that the lab shows first: both sides die, and the effect still happens exactly once.
+// Example is the combination that the crash lab shows first. The producer and the consumer both die, and the
+// effect still happens exactly once.
 var Example = Combination{Outbox, AfterPublish, Inbox, AfterEffect, Database, NoProvider, 1}
 
 // A Selector is a field of Combination with the values that it may have.
@@ -74,7 +77,8 @@ func (c Combination) Values() []string {
 	return []string{c.Producer, c.ProducerCrash, c.Consumer, c.ConsumerCrash, c.Effect, c.Provider, strconv.Itoa(c.Extra)}
 }
 
-// Parse returns the Combination with the given values, in the order of Selectors. Its error names all that is wrong.
+// Parse returns the Combination with the given values, which are in the order of Selectors. The error lists every
+// invalid value.
 func Parse(values []string) (Combination, error) {
 	if len(values) != len(Selectors) {
 		return Combination{}, fmt.Errorf("crashlab: %d values, want %d", len(values), len(Selectors))
@@ -101,18 +105,18 @@ func Parse(values []string) (Combination, error) {
 
 // All returns every combination with 0 to MaxExtra extra deliveries. The last selector changes fastest.
 func All() []Combination {
-	all := [][]string{nil}
+	prefixes := [][]string{nil}
 	for _, s := range Selectors {
-		var longer [][]string
-		for _, values := range all {
+		var extended [][]string
+		for _, values := range prefixes {
 			for _, v := range s.Values {
-				longer = append(longer, append(slices.Clip(values), v))
+				extended = append(extended, append(slices.Clip(values), v))
 			}
 		}
-		all = longer
+		prefixes = extended
 	}
 	var valid []Combination
-	for _, values := range all {
+	for _, values := range prefixes {
 		if c, err := Parse(values); err == nil {
 			valid = append(valid, c)
 		}

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// Report is the result of a proof, which kills real processes at the crash points of combinations and compares
-// the outcome with the model.
+// Report is the result of a proof. A proof (see package proof) runs real processes for each Combination that it
+// covers, kills them at that combination's crash points, and compares the outcome with this package's model.
 type Report struct {
 	Date      time.Time `json:"date"`
-	Commit    string    `json:"commit"` // the processes' source; ends in "+dirty" if it had uncommitted changes
+	Commit    string    `json:"commit"` // Git commit that the processes were built from; "+dirty" marks uncommitted changes
 	Database  string    `json:"database"`
 	Transport string    `json:"transport"`
 	CPUs      int       `json:"cpus"`
@@ -22,7 +22,7 @@ type Report struct {
 	Orders    []Order   `json:"orders,omitempty"`
 }
 
-// Order is the outcome of one order in a proof.
+// Order is the outcome of one test case of a proof, in which a producer and a consumer process one order.
 type Order struct {
 	Combination
 	Acknowledges string   `json:"acknowledges"` // Completed or Accepted
@@ -33,7 +33,7 @@ type Order struct {
 	Deliveries   int     `json:"deliveries"`
 	Effects      int     `json:"effects"`
 	Verdict      Verdict `json:"verdict"`
-	Mismatch     string  `json:"mismatch,omitempty"` // what differs from the model, with the real steps and the model's
+	Mismatch     string  `json:"mismatch,omitempty"` // what differs from the model, followed by the real and the predicted steps
 }
 
 // Values of Order.Acknowledges, which says when the consumer acknowledges a delivery.

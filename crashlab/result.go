@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 )
 
-// Verdict is what became of the order.
+// Verdict is the outcome of a run: whether the order had its effect once, more than once or never.
 type Verdict string
 
 // Verdicts. A run has exactly one of them.
@@ -59,11 +59,11 @@ func (s State) Verdict() Verdict {
 	}
 }
 
-// Holds reports whether the design of c has exactly one effect for each pair of crashes and up to MaxExtra
-// extra deliveries. The design is all of c except its crashes and extra deliveries.
+// Holds reports whether the design of c gives exactly one effect for every pair of a producer crash and a consumer
+// crash, with 0 to MaxExtra extra deliveries. The design is all of c except its crashes and extra deliveries.
 func (c Combination) Holds() bool {
-	for _, c.ProducerCrash = range Selectors[1].Values {
-		for _, c.ConsumerCrash = range Selectors[3].Values {
+	for _, c.ProducerCrash = range Selectors[1].Values { // "producer_crash"
+		for _, c.ConsumerCrash = range Selectors[3].Values { // "consumer_crash"
 			for c.Extra = range MaxExtra + 1 {
 				if Run(c).Verdict() != OneEffect {
 					return false
@@ -150,7 +150,7 @@ func (s State) Stored() [4]string {
 	return stored
 }
 
-// String returns the headline, the figures and the steps as text for a terminal.
+// String formats r for a terminal: the verdict and its reason, the counts, and a table of the steps.
 func (r Result) String() string {
 	var b strings.Builder
 	verdict := r.Verdict()

@@ -5,26 +5,26 @@ import "fmt"
 // Kind is what happened in a step.
 type Kind uint8
 
-// Kinds of steps on the producer's side, and then on the consumer's.
+// Kinds of steps: first those of the producer's side, then those of the consumer's.
 const (
-	Begin        Kind = iota // a transaction is open
+	Begin        Kind = iota // the producer opens a transaction
 	Commit                   // the order is stored, and so is its message if there is an outbox
 	Publish                  // the broker has a copy of the message
-	Mark                     // the outbox says that the message is published
-	ProducerDies             // what was not committed is gone
-	Recover                  // a dispatcher finds the message in the outbox
+	Mark                     // the message is marked as published in the outbox
+	ProducerDies             // the producer crashes and loses what it has not committed
+	Recover                  // the restarted dispatcher, which publishes from the outbox, finds the message there
 	Forget                   // a producer without an outbox restarts, and has no record of the unpublished message
 
-	Receive      // the consumer has a copy, which the broker keeps until it is acknowledged
-	Skip         // the consumer knows the message, and acknowledges it
-	Claim        // the message's identity is stored before there is an effect
-	Stage        // the effect is prepared, and a crash would undo it
+	Receive      // the consumer receives a copy, which the broker keeps until it is acknowledged
+	Skip         // the consumer recognises a duplicate, and acknowledges it without running the effect
+	Claim        // the consumer commits the message's ID before it runs the effect
+	Stage        // the effect is written in an open transaction, so a crash would undo it
 	Apply        // the effect has happened, and no crash undoes it
-	Record       // the consumer's own commit
-	ConsumerDies // what was not committed is gone
-	Acknowledge  // the broker forgets a copy
+	Record       // the consumer commits a staged effect, if any, and remembers the message if it deduplicates
+	ConsumerDies // the consumer crashes and loses what it has not committed
+	Acknowledge  // the broker gets the acknowledgement and drops that copy
 
-	noStep // the value of State.next when the run is over
+	noStep // the value of State.nextStep when the run is over
 )
 
 // State is one moment of a run: what is stored, and the step that led to it.
@@ -38,28 +38,28 @@ type State struct {
 
 	Publications int // copies that the broker accepted
 	Held         int // copies that the broker keeps until they are acknowledged
-	Deliveries   int
-	Calls        int // times that the effect was requested and not rolled back
+	Deliveries   int // copies that the consumer has received
+	Calls        int // attempts at the effect that were not rolled back, including those that the provider ignored
 
 	Kind  Kind   // what happened in the step that led to this state
 	Actor string // who took that step, such as "Broker"
 	Event string // that step in words
 
-	next         Kind
+	nextStep     Kind
 	producerDied bool
 }
 
 // Start returns the state before the first step.
-func Start(c Combination) State { return State{Combination: c, next: Begin} }
+func Start(c Combination) State { return State{Combination: c, nextStep: Begin} }
 
 // AtRest reports whether nothing is left to do.
-func (s State) AtRest() bool { return s.next == noStep }
+func (s State) AtRest() bool { return s.nextStep == noStep }
 
 // Next returns the state after the next step. At rest it returns s.
 func (s State) Next() State {
 	switch {
 	case s.AtRest():
-	case s.next < Receive:
+	case s.nextStep < Receive:
 		s.stepProducer()
 	default:
 		s.stepConsumer()
@@ -71,12 +71,12 @@ func (s *State) setEvent(actor, event string) { s.Actor, s.Event = actor, event 
 
 // stepProducer takes a step of the producer or its dispatcher, which publishes the messages in the outbox.
 func (s *State) stepProducer() {
-	s.Kind = s.next
-	crash := NoCrash // the crash that can follow this step
+	s.Kind = s.nextStep
+	crashPoint := NoCrash // the crash point right after this step, if any
 	switch s.Kind {
 	case Begin:
 		s.setEvent("Producer", "Opens a transaction for order-demo.")
-		s.next, crash = Commit, BeforeCommit
+		s.nextStep, crashPoint = Commit, BeforeCommit
 
 	case Commit:
 		s.Order = true
@@ -85,7 +85,7 @@ func (s *State) stepProducer() {
 		if s.Pending {
 			s.setEvent("Database", "Commits the order and its message, together.")
 		}
-		s.next, crash = Publish, AfterCommit
+		s.nextStep, crashPoint = Publish, AfterCommit
 
 	case Publish:
 		s.Publications++
@@ -94,28 +94,28 @@ func (s *State) stepProducer() {
 		if s.Publications > 1 {
 			s.setEvent("Broker", "Accepts the same message again.")
 		}
-		s.next, crash = s.stepAfterPublish(), AfterPublish
+		s.nextStep, crashPoint = s.stepAfterPublish(), AfterPublish
 
 	case Mark:
 		s.Pending = false
 		s.setEvent("Dispatcher", "Marks the message as published.")
-		s.next = Receive
+		s.nextStep = Receive
 
 	case ProducerDies:
 		s.producerDied = true
 		switch {
 		case !s.Order:
 			s.setEvent("Producer", "Dies. Nothing is stored, and the caller tries again.")
-			s.next = Begin
+			s.nextStep = Begin
 		case s.Publications == 0:
 			s.setEvent("Producer", "Dies before it publishes.")
-			s.next = Forget
+			s.nextStep = Forget
 		default:
 			s.setEvent("Producer", "Dies after publishing. It had nothing left to do.")
-			s.next = Receive
+			s.nextStep = Receive
 		}
 		if s.Pending {
-			s.next = Recover
+			s.nextStep = Recover
 			if s.Publications > 0 {
 				s.setEvent("Producer", "Dies before it marks the message as published.")
 			}
@@ -126,14 +126,14 @@ func (s *State) stepProducer() {
 		if s.Publications > 0 {
 			s.setEvent("Dispatcher", "Restarts. The message looks unpublished.")
 		}
-		s.next = Publish
+		s.nextStep = Publish
 
 	case Forget:
 		s.setEvent("Producer", "Restarts. Nothing says that a message is missing.")
-		s.next = noStep
+		s.nextStep = noStep
 	}
-	if crash != NoCrash && crash == s.ProducerCrash && !s.producerDied {
-		s.next = ProducerDies
+	if crashPoint != NoCrash && crashPoint == s.ProducerCrash && !s.producerDied {
+		s.nextStep = ProducerDies
 	}
 }
 
@@ -146,9 +146,9 @@ func (s *State) stepAfterPublish() Kind {
 
 // stepConsumer takes a step of the consumer, which handles one delivery after the other.
 func (s *State) stepConsumer() {
-	s.Kind = s.next
+	s.Kind = s.nextStep
 	effectIsInCommit := s.Effect == Database && s.Consumer != RecordAfter // the Record step commits the effect too
-	crash := NoCrash                                                      // the crash that can follow this step
+	crashPoint := NoCrash                                                 // the crash point right after this step, if any
 	switch s.Kind {
 	case Receive:
 		if s.Deliveries == 0 {
@@ -158,13 +158,13 @@ func (s *State) stepConsumer() {
 		s.setEvent("Consumer", fmt.Sprintf("Receives delivery %d.", s.Deliveries))
 		switch {
 		case s.Known:
-			s.next = Skip
+			s.nextStep = Skip
 		case s.Consumer == AckFirst:
-			s.next = Acknowledge
+			s.nextStep = Acknowledge
 		case s.Consumer == ClaimFirst:
-			s.next = Claim
+			s.nextStep = Claim
 		default:
-			s.next, crash = s.effectStep(), BeforeEffect
+			s.nextStep, crashPoint = s.effectStep(), BeforeEffect
 		}
 
 	case Skip:
@@ -173,19 +173,19 @@ func (s *State) stepConsumer() {
 		if s.Consumer == SeenCache {
 			s.setEvent("Consumer", "Remembers the message. Acknowledges, and does nothing.")
 		}
-		s.next = s.stepAfterDelivery()
+		s.nextStep = s.stepAfterDelivery()
 
 	case Claim:
 		s.Known = true
 		s.setEvent("Database", "Commits the message's identity, before any effect.")
-		s.next, crash = s.effectStep(), BeforeEffect
+		s.nextStep, crashPoint = s.effectStep(), BeforeEffect
 
 	case Stage:
 		s.setEvent("Database", "Prepares the effect. It is not committed yet.")
 		if s.Consumer == Inbox {
 			s.setEvent("Database", "Prepares effect and inbox entry in one transaction.")
 		}
-		s.next, crash = Record, AfterEffect
+		s.nextStep, crashPoint = Record, AfterEffect
 
 	case Apply:
 		s.applyEffect()
@@ -197,7 +197,7 @@ func (s *State) stepConsumer() {
 		default:
 			s.setEvent("Provider", "Does it at once. No rollback reaches it.")
 		}
-		s.next, crash = Record, AfterEffect
+		s.nextStep, crashPoint = Record, AfterEffect
 
 	case Record:
 		if effectIsInCommit {
@@ -208,27 +208,27 @@ func (s *State) stepConsumer() {
 		if s.Consumer == SeenCache {
 			s.Actor = "Consumer"
 		}
-		s.next, crash = Acknowledge, AfterCommit
+		s.nextStep, crashPoint = Acknowledge, AfterCommit
 		if s.Consumer == AckFirst {
-			s.next, crash = s.stepAfterDelivery(), NoCrash // it has acknowledged already
+			s.nextStep, crashPoint = s.stepAfterDelivery(), NoCrash // it has acknowledged already
 		}
 
 	case ConsumerDies:
 		s.Known = s.Known && s.Consumer != SeenCache
 		s.setEvent("Consumer", s.describeDeath(effectIsInCommit))
-		s.next = s.stepAfterDelivery()
+		s.nextStep = s.stepAfterDelivery()
 
 	case Acknowledge:
 		s.Held--
 		s.setEvent("Broker", "Gets the acknowledgement.")
-		s.next = s.stepAfterDelivery()
+		s.nextStep = s.stepAfterDelivery()
 		if s.Consumer == AckFirst {
 			s.setEvent("Broker", "Gets the acknowledgement, before any effect.")
-			s.next, crash = s.effectStep(), BeforeEffect
+			s.nextStep, crashPoint = s.effectStep(), BeforeEffect
 		}
 	}
-	if crash != NoCrash && crash == s.ConsumerCrash && s.Deliveries == 1 {
-		s.next = ConsumerDies
+	if crashPoint != NoCrash && crashPoint == s.ConsumerCrash && s.Deliveries == 1 { // the consumer dies only during the first delivery
+		s.nextStep = ConsumerDies
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 )
 
-// Database is an application's database, with the tables of package delivery in it.
+// Database is the database of the example application. It also contains the tables of package delivery.
 type Database[Tx any] struct {
 	delivery.Database[Tx]
 	Exec  func(ctx context.Context, tx Tx, query string) error
@@ -22,7 +22,7 @@ type Database[Tx any] struct {
 	Close func() error
 }
 
-// Create creates the tables that the producer, the dispatcher and the consumer need.
+// Create creates the tables of package delivery, the producer's table "orders" and the consumer's table "invoices".
 func (db Database[Tx]) Create(ctx context.Context) error {
 	if err := db.Migrate(ctx); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (db Database[Tx]) Rows(ctx context.Context, table string, number int) (int,
 	return db.Count(ctx, fmt.Sprintf("SELECT count(*) FROM %s WHERE number = %d", table, number))
 }
 
-// IsPostgres reports whether database is the URL of a PostgreSQL database, and not a file.
+// IsPostgres reports whether database is a PostgreSQL URL rather than the path of an SQLite file.
 func IsPostgres(database string) bool { return strings.HasPrefix(database, "postgres:") }
 
 // OpenSQLite opens the SQLite database in file.

@@ -22,16 +22,16 @@ import (
 
 // Roles of a process.
 const (
-	Producer   = "producer"
-	Dispatcher = "dispatcher"
-	Consumer   = "consumer"
+	Producer   = "producer"   // commits the order and, if there is no outbox, publishes its message
+	Dispatcher = "dispatcher" // publishes the messages in the outbox
+	Consumer   = "consumer"   // receives the message and runs the effect, such as storing an invoice
 )
 
 const (
 	// Limit is how long a process may run.
 	Limit = time.Minute
 
-	// leaseDuration is how long the messages that a killed process has claimed are unavailable to its successor.
+	// leaseDuration is how long a restarted process may have to wait for messages that the killed one had claimed.
 	leaseDuration = 100 * time.Millisecond
 	pollInterval  = 5 * time.Millisecond
 )
@@ -44,10 +44,10 @@ type Job struct {
 	crashlab.Combination
 	Role     string // Producer, Dispatcher or Consumer
 	Number   int    // identifies the order, because many orders may share a PostgreSQL database
-	Database string // file of an SQLite database, or URL of a PostgreSQL database
+	Database string // path of an SQLite database, or URL of a PostgreSQL database
 	Journal  Journal
-	Early    bool // acknowledge a message when the inbox has accepted it, and not when it is completed
-	Sync     bool // the relay nodes run store sync, and an outbox waits until the consumer has archived its message
+	Early    bool // the consumer acknowledges once the inbox has stored a message, without waiting for the effect
+	Sync     bool // the relay nodes run store sync, and a message stays in the outbox until the consumer has archived it
 }
 
 // Main is the main function of an actor program. It reads the Job from the command line, opens the job's database
@@ -71,15 +71,15 @@ func Main(onSQLite func(context.Context, Job, Database[*sql.Tx]) error, onPostgr
 	}
 }
 
-func run[Tx any](ctx context.Context, job Job, open func(context.Context, string) (Database[Tx], error), do func(context.Context, Job, Database[Tx]) error) error {
+func run[Tx any](ctx context.Context, job Job, open func(context.Context, string) (Database[Tx], error), work func(context.Context, Job, Database[Tx]) error) error {
 	db, err := open(ctx, job.Database)
 	if err != nil {
 		return err
 	}
-	return errors.Join(do(ctx, job, db), db.Close())
+	return errors.Join(work(ctx, job, db), db.Close())
 }
 
-// NewDelivery returns the outbox of a producer or the inbox of a consumer.
+// NewDelivery returns the Delivery for job's role: the outbox of a producer or dispatcher, or a consumer's inbox.
 func NewDelivery[Tx any](ctx context.Context, job Job, db Database[Tx]) (*delivery.Delivery[Tx], error) {
 	o := delivery.Options{
 		Consumer: Name(job.Role, job.Number),
@@ -93,7 +93,8 @@ func NewDelivery[Tx any](ctx context.Context, job Job, db Database[Tx]) (*delive
 	return d, d.Migrate(ctx)
 }
 
-// Name returns the delivery.Options.Consumer of a role for one order. A producer and its dispatcher share a name.
+// Name returns the value of delivery.Options.Consumer that role uses for the order with the given number.
+// A producer and its dispatcher get the same name, so that they share an outbox.
 func Name(role string, number int) string {
 	if role == Consumer {
 		return fmt.Sprintf("invoices-%d", number)
@@ -115,13 +116,14 @@ func Until(ctx context.Context, done func() (bool, error)) error {
 	}
 }
 
-// AtRest reports whether d has no work left.
+// AtRest reports whether d has no pending message in its inbox or outbox.
 func AtRest[Tx any](ctx context.Context, d *delivery.Delivery[Tx]) (bool, error) {
 	in, out, err := d.Status(ctx)
 	return in.Pending+out.Pending == 0, err
 }
 
-// Produce commits the order, unless an earlier process did. Without an outbox it then publishes.
+// Produce commits the order. With an outbox it enqueues the order's message in the same transaction, and without
+// one it calls publish after the commit. Produce does nothing if an earlier process has committed the order.
 func Produce[Tx any](ctx context.Context, job Job, db Database[Tx], publish delivery.Publisher) error {
 	if n, err := db.Rows(ctx, "orders", job.Number); err != nil || n > 0 {
 		return err
@@ -160,13 +162,13 @@ func Produce[Tx any](ctx context.Context, job Job, db Database[Tx], publish deli
 	return err
 }
 
-// Call simulates a call of the external provider with an idempotency key, by recording the call in the journal.
+// Call simulates a call to the provider, an external API, by recording the call and its idempotency key in the journal.
 func (j Job) Call(key string) error {
 	return j.Journal.Add(Event{Actor: j.Role, What: Called, Key: key})
 }
 
-// Handle registers the effect of an order with d. The effect is a row in the database, or a call of the provider
-// outside of the transaction.
+// Handle registers the handler for the order's message with d. Depending on job.Effect, the handler inserts an
+// invoice in the inbox's transaction, or calls the provider outside of that transaction.
 func Handle[Tx any](job Job, db Database[Tx], d *delivery.Delivery[Tx]) {
 	if job.Effect == crashlab.Database {
 		d.Handle(Order.Topic, func(ctx context.Context, tx Tx, _ delivery.Message) error {

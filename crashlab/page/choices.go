@@ -7,32 +7,33 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 )
 
-// group is a column of selectors.
+// group is a titled set of selectors in the page's form.
 type group struct {
 	Title   string
 	Choices []selector
 }
 
-// selector is a set of radio buttons.
+// selector is a set of radio buttons that chooses one field of a crashlab.Combination.
 type selector struct {
 	Name, Legend string
 	Options      []option
-	Off          string // explanation shown while the selector does not apply
-	Note         string // explanation shown at first, for crashlab.Example
+	Off          string // text shown in place of Note while the selector is disabled
+	Note         string // explanation that the page starts with, which is the one for crashlab.Example
 }
 
-// option is a radio button. A run's number, its index in crashlab.All, is the sum of the Values of its options.
+// option is a radio button. The script adds up the Values of the checked options to get the run number, which is the
+// index of the chosen combination in crashlab.All.
 type option struct {
-	modelValue  string // value in crashlab.Selectors
+	modelValue  string // the field's value in the model, such as crashlab.Outbox
 	Before      string // text shown between the previous option and this one
 	Label, Note string
 	Value       int
 	Checked     bool
 }
 
-// newChoices returns the selectors, with the options of crashlab.Example checked.
-func newChoices() []selector {
-	sets := []selector{
+// newSelectors returns the selectors, with the options of crashlab.Example checked.
+func newSelectors() []selector {
+	selectors := []selector{
 		{Name: "producer", Legend: "Producer", Options: []option{
 			{modelValue: crashlab.Outbox, Label: "Outbox", Note: "Stores the order and its message in one commit."},
 			{modelValue: crashlab.DualWrite, Label: "Dual write", Note: "Commits the order, then publishes."},
@@ -70,36 +71,38 @@ func newChoices() []selector {
 		}},
 		{Name: "extra", Legend: "Extra deliveries", Off: "Nothing is delivered."},
 	}
+	// Add the options of "extra", the last selector.
 	for i := range crashlab.MaxExtra + 1 {
-		sets[6].Options = append(sets[6].Options, option{modelValue: strconv.Itoa(i), Label: strconv.Itoa(i), Note: "Copies that the broker repeats without a crash."})
+		selectors[6].Options = append(selectors[6].Options, option{modelValue: strconv.Itoa(i), Label: strconv.Itoa(i), Note: "Copies that the broker repeats without a crash."})
 	}
 
-	for i := range sets {
-		set := &sets[i]
-		selectorIndex := slices.IndexFunc(crashlab.Selectors, func(s crashlab.Selector) bool { return s.Name == set.Name })
+	for i := range selectors {
+		sel := &selectors[i]
+		modelIndex := slices.IndexFunc(crashlab.Selectors, func(s crashlab.Selector) bool { return s.Name == sel.Name })
 		chosen := -1
-		for j := range set.Options {
-			o := &set.Options[j]
-			o.Value = slices.Index(crashlab.Selectors[selectorIndex].Values, o.modelValue) * runNumberStrides[set.Name]
-			if set.Name == "provider" {
-				o.Value -= runNumberStrides[set.Name] // its first value is "n/a", which has no button
+		for j := range sel.Options {
+			o := &sel.Options[j]
+			o.Value = slices.Index(crashlab.Selectors[modelIndex].Values, o.modelValue) * runNumberStrides[sel.Name]
+			if sel.Name == "provider" {
+				o.Value -= runNumberStrides[sel.Name] // the provider's first value is "n/a", which has no button
 			}
-			if o.modelValue == crashlab.Example.Values()[selectorIndex] {
+			if o.modelValue == crashlab.Example.Values()[modelIndex] {
 				chosen = j
 			}
 		}
 		if chosen >= 0 {
-			set.Note = set.Options[chosen].Note
+			sel.Note = sel.Options[chosen].Note
 		} else {
 			chosen = 0
-			set.Note = set.Off
+			sel.Note = sel.Off
 		}
-		set.Options[chosen].Checked = true
+		sel.Options[chosen].Checked = true
 	}
-	return sets
+	return selectors
 }
 
-// runNumberStrides says, for each selector, how far a run moves in crashlab.All if that selector takes its next value.
+// runNumberStrides says, for each selector, by how much the run number grows when the selector takes its next value.
+// For example, changing the producer from DualWrite to Outbox moves 1152 entries ahead in crashlab.All.
 var runNumberStrides = map[string]int{
 	"producer": 1152, "producer_crash": 288, "consumer": 48, "consumer_crash": 12, "effect": 4, "provider": 4, "extra": 1,
 }

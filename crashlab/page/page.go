@@ -21,12 +21,12 @@ var templateText string
 
 var tmpl = template.Must(template.New("page").Parse(templateText))
 
-// policy is the Content-Security-Policy. It allows the page's own script and style sheet, but no request, no
-// form, and no HTML made of strings.
+// policy is the Content-Security-Policy. It allows the page's own script and style sheet. It forbids network
+// requests, form submission, and building HTML from strings, as with innerHTML.
 var policy = "default-src 'none'; script-src " + hash(script) + "; style-src " + hash(style) +
 	"; img-src data:; base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// hash returns the source expression with which a Content-Security-Policy allows the inline script or style text.
+// hash returns the 'sha256-…' expression that allows text as an inline script or style in a Content-Security-Policy.
 func hash(text string) string {
 	sum := sha256.Sum256([]byte(text)) //msgpath:uncounted names a script of the page
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"

@@ -8,7 +8,8 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 )
 
-// Proofs returns the reports of package proof that are recorded in docs/benchmarks.
+// Proofs returns the reports in docs/benchmarks. Package proof made them by killing real processes and comparing
+// the outcome with the model.
 func Proofs() ([]crashlab.Report, error) {
 	const file = "docs/benchmarks/crashlab-%s.json"
 	return crashlab.ReadReports(msgpath.Proofs, fmt.Sprintf(file, "sqlite"), fmt.Sprintf(file, "postgres"), fmt.Sprintf(file, "gossipsub"))
@@ -16,16 +17,17 @@ func Proofs() ([]crashlab.Report, error) {
 
 // summarizeReport returns one line with the totals of r.
 func summarizeReport(r crashlab.Report) string {
-	where := r.Database
+	setup := r.Database
 	if r.Transport == "gossipsub" {
-		where += " between two relay nodes"
+		setup += " between two relay nodes"
 	}
 	combinations, _, kills := r.Totals()
 	return fmt.Sprintf("%s: %d combinations, %d kills, %d differences (%s, commit %s)",
-		where, combinations, kills, len(r.Mismatches()), r.Date.Format(time.DateOnly), r.Commit)
+		setup, combinations, kills, len(r.Mismatches()), r.Date.Format(time.DateOnly), r.Commit)
 }
 
-// badges returns the badge text of each combination that was proved. The text describes the latest proof.
+// badges returns a label such as "Proved by 2 kills on DATE with COMMIT" for each combination that a report confirms.
+// If several reports confirm a combination, the label describes the latest.
 func badges(reports []crashlab.Report) map[crashlab.Combination]string {
 	badgeOf := make(map[crashlab.Combination]string)
 	latest := make(map[crashlab.Combination]time.Time)

@@ -9,20 +9,22 @@ import (
 )
 
 // view is the template's input: what the page shows for crashlab.Example, and the data of all runs for the script.
+// A design is a crashlab.Combination without its crashes and extra deliveries. The page's map is a grid with a
+// square for each design.
 type view struct {
 	Style                      template.CSS
 	Script                     template.JS
 	Policy                     string
 	Groups                     []group
-	ProducerDies, ConsumerDies []option
+	ProducerDies, ConsumerDies []option // labels for the rows and columns of Lens
 	Examples                   []example
-	First                      panel  // the panel of crashlab.Example
-	Lens                       square // the enlarged square of the example's design
+	First                      panel  // the panel shown when the page loads, for crashlab.Example
+	Lens                       square // the square of crashlab.Example's design, shown enlarged
 	Map                        []mapRow
 	Designs                    int      // number of squares on the map
 	Holding                    int      // number of designs that survive every crash
-	Extra                      int      // extra deliveries of the example
-	Blank                      row      // empty row, which the script copies
+	Extra                      int      // crashlab.Example.Extra
+	Blank                      row      // empty row that the script clones for each step
 	Proofs                     []string // a summary of each recorded proof
 	Data                       data
 }
@@ -30,20 +32,22 @@ type view struct {
 // panel is what the page shows about one combination.
 type panel struct {
 	Answer  answer
-	Why     string
+	Why     string // the reason for Answer
 	Design  string // a sentence on whether the design survives other crashes too
-	Badge   string
-	Proved  bool // killed processes confirm the model
+	Badge   string // says when real processes confirmed this result, or "Model only"
+	Proved  bool   // a proof that killed real processes confirmed this result
 	Figures []figure
 	Rows    []row
 }
 
+// figure is a labeled count in a panel, such as the number of deliveries.
 type figure struct {
 	Name, Note string
 	Value      int
 }
 
-// answer is the verdict in large letters. Class is its color.
+// answer is the verdict at the top of a panel. Word is its short form, such as "No, twice", and Class is the CSS
+// class that colors it.
 type answer struct{ Class, Word, Headline string }
 
 func newAnswer(r crashlab.Result) answer {
@@ -59,21 +63,20 @@ func newAnswer(r crashlab.Result) answer {
 	return a
 }
 
-// square shows one design on the map, with a place for each pair of crashes. A design is a combination without
-// its crashes and extra deliveries.
+// square shows one design on the map, as a grid with a cell for each pair of a producer crash and a consumer crash.
 type square struct {
-	Name     string // producer, consumer and effect
+	Name     string // the labels of the design's producer, consumer and effect
 	Consumer string
 	Holds    bool        // the design survives every crash
 	Places   [4][4]place // indexed by the producer's crash, then the consumer's
 }
 
-// place is a cell of a square, and shows a run's number of effects. Run is the index in crashlab.All of the same
-// combination without extra deliveries.
+// place is a cell of a square. It shows the number of effects for one pair of crashes. Run is the index in
+// crashlab.All of that combination with no extra deliveries; the script adds the number that the user has chosen.
 type place struct {
 	Run, Effects int
 	Class        string
-	Chosen       bool
+	Chosen       bool // this is the cell of crashlab.Example
 }
 
 // mapRow is a row of the map: for one producer and one kind of effect, a square for each consumer.
@@ -82,10 +85,11 @@ type mapRow struct {
 	Squares          []square
 }
 
-// data is what the script looks up. Runs is in the order of crashlab.All. Each run lists the values of its four
-// figures, and then indexes into Answers, Words (why, design, badge) and Parts (producer, consumer).
+// data is the JSON in which the script looks up each run. Runs is in the order of crashlab.All. An entry of Runs has
+// the values of the panel's four Figures, an index into Answers, three indexes into Words (the panel's Why, Design
+// and Badge), and two indexes into Parts (the producer's steps and the consumer's).
 type data struct {
-	Words   []string
+	Words   []string // every distinct string
 	Answers []answer
 	Rows    [][]int // each row as indexes into Words: Class, Actor, Event, then Class and Text of each lane
 	Parts   [][]int // the producer's or the consumer's steps of a run, as indexes into Rows
@@ -119,10 +123,10 @@ func newView() (view, error) {
 		b.addRun(r, p)
 	}
 	v.Data = b.data
-	sets := newChoices()
-	producers, consumers := sets[0].Options, sets[1].Options
-	v.Groups = []group{{"How it is built", sets[:4]}, {"What happens to it", sets[4:]}}
-	v.ProducerDies, v.ConsumerDies = sets[4].Options, sets[5].Options
+	selectors := newSelectors()
+	producers, consumers := selectors[0].Options, selectors[1].Options
+	v.Groups = []group{{"How it is built", selectors[:4]}, {"What happens to it", selectors[4:]}}
+	v.ProducerDies, v.ConsumerDies = selectors[4].Options, selectors[5].Options
 	v.Examples = newExamples(runNumbers)
 	for _, producer := range producers {
 		for _, effect := range []struct{ name, value, provider string }{
@@ -130,7 +134,7 @@ func newView() (view, error) {
 			{"API with key", crashlab.External, crashlab.Key},
 			{"API, no key", crashlab.External, crashlab.NoKey},
 		} {
-			d := mapRow{Producer: producer.Label, Effect: effect.name}
+			squareRow := mapRow{Producer: producer.Label, Effect: effect.name}
 			for _, consumer := range consumers {
 				c := crashlab.Combination{
 					Producer: producer.modelValue, ProducerCrash: crashlab.NoCrash, Consumer: consumer.modelValue,
@@ -145,10 +149,10 @@ func newView() (view, error) {
 				if c == designOf(crashlab.Example) {
 					v.Lens = s
 				}
-				d.Squares = append(d.Squares, s)
+				squareRow.Squares = append(squareRow.Squares, s)
 				v.Designs++
 			}
-			v.Map = append(v.Map, d)
+			v.Map = append(v.Map, squareRow)
 		}
 	}
 	return v, nil
@@ -189,7 +193,7 @@ func newPanel(r crashlab.Result, holds bool, badge string) panel {
 	return p
 }
 
-// A dataBuilder fills data, and stores each distinct word, answer, row and part only once.
+// A dataBuilder fills data. It stores each distinct entry of Words, Answers, Rows and Parts only once.
 type dataBuilder struct {
 	data
 	indexes map[any]int // the index of each stored value in its list
@@ -221,7 +225,7 @@ func (b *dataBuilder) internRow(r row) int {
 	})
 }
 
-// addRun appends a run, split into the producer's side and the consumer's.
+// addRun appends run r with its panel p to b.Runs. It stores the producer's rows and the consumer's as two Parts.
 func (b *dataBuilder) addRun(r crashlab.Result, p panel) {
 	var run []int
 	for _, f := range p.Figures {
@@ -233,9 +237,9 @@ func (b *dataBuilder) addRun(r crashlab.Result, p panel) {
 	if firstReceive < 0 {
 		firstReceive = len(p.Rows)
 	}
-	for _, side := range [][]row{p.Rows[:firstReceive], p.Rows[firstReceive:]} {
+	for _, sideRows := range [][]row{p.Rows[:firstReceive], p.Rows[firstReceive:]} {
 		part := []int{}
-		for _, row := range side {
+		for _, row := range sideRows {
 			part = append(part, b.internRow(row))
 		}
 		run = append(run, intern(b, &b.Parts, fmt.Sprint(part), func() []int { return part }))
@@ -245,9 +249,9 @@ func (b *dataBuilder) addRun(r crashlab.Result, p panel) {
 
 func newSquare(c crashlab.Combination, runNumbers map[crashlab.Combination]int, holds bool) square {
 	s := square{Holds: holds}
-	for i, producer := range crashlab.Selectors[1].Values {
-		for j, consumer := range crashlab.Selectors[3].Values {
-			c.ProducerCrash, c.ConsumerCrash = producer, consumer
+	for i, producerCrash := range crashlab.Selectors[1].Values {
+		for j, consumerCrash := range crashlab.Selectors[3].Values {
+			c.ProducerCrash, c.ConsumerCrash = producerCrash, consumerCrash
 			c.Extra = 0
 			p := place{Run: runNumbers[c]}
 			c.Extra = crashlab.Example.Extra

@@ -33,7 +33,7 @@ func prepare(t *testing.T, o Options) *prover {
 }
 
 // prove runs orders and returns the differences from the model.
-func prove(t *testing.T, p *prover, some []order) []crashlab.Order {
+func prove(t *testing.T, p *prover, some []orderPlan) []crashlab.Order {
 	t.Helper()
 	r, err := p.prove(t.Context(), some)
 	if err != nil {
@@ -43,7 +43,7 @@ func prove(t *testing.T, p *prover, some []order) []crashlab.Order {
 }
 
 // every returns each nth order. Together these must have every value that all have.
-func every(t *testing.T, n int, all []order) (some []order) {
+func every(t *testing.T, n int, all []orderPlan) (some []orderPlan) {
 	t.Helper()
 	missing := make(map[string]bool)
 	for _, o := range all {
@@ -73,7 +73,7 @@ func TestProve(t *testing.T) {
 	doubled, unreached := planOrder(crashlab.Example), planOrder(crashlab.Example)
 	doubled.want.Effects = 2
 	unreached.processes[0].crashPoint = "delivery.nowhere"
-	wrong := prove(t, p, []order{doubled, unreached})
+	wrong := prove(t, p, []orderPlan{doubled, unreached})
 	for i, want := range []string{
 		"the databases are not as the model says\npublications 2, deliveries 4, effects 1\n\n 1. producer    commits the order\n",
 		"producer did not come to delivery.nowhere",
@@ -97,7 +97,7 @@ func TestProve(t *testing.T) {
 func TestProvePostgres(t *testing.T) {
 	testutil.Slow(t)
 	p := prepare(t, Options{Postgres: postgrestest.Database(t)})
-	for _, o := range prove(t, p, []order{planOrder(crashlab.Example), planEarlyAckOrders()[5]}) {
+	for _, o := range prove(t, p, []orderPlan{planOrder(crashlab.Example), planEarlyAckOrders()[5]}) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 }

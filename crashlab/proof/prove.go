@@ -28,17 +28,17 @@ import (
 
 // Options configure Prove.
 type Options struct {
-	// Source is a checkout of msgpath. If it is "", Prove uses the current directory if that is a checkout, and
-	// otherwise the source of the running binary.
+	// Source is the directory of a msgpath checkout from which the processes are compiled. If it is "", Prove uses
+	// the current directory if that is a checkout, and otherwise the source that the running binary was built from.
 	Source string
 
 	Postgres string                // URL of an empty PostgreSQL database; "" means two SQLite files for each order
-	Nodes    bool                  // messages travel between two relay nodes, and not in a file
+	Nodes    bool                  // send messages between two relay nodes instead of through a file
 	Progress func(done, total int) // if not nil, is called after each order
 	Log      io.Writer             // if not nil, gets a line that says which source is compiled
 }
 
-// source returns what the processes are compiled from.
+// source returns the source tree from which the processes are compiled.
 func (o Options) source() (selfbuild.Source, error) {
 	if dir := cmp.Or(o.Source, "."); selfbuild.IsCheckout(dir) {
 		dir, err := filepath.Abs(dir)
@@ -54,7 +54,7 @@ func (o Options) source() (selfbuild.Source, error) {
 	return source, err
 }
 
-// prover runs orders.
+// prover runs the test cases of a proof. Each is called an order, because its processes handle a single order.
 type prover struct {
 	Options
 	dir        string // temporary directory
@@ -63,9 +63,10 @@ type prover struct {
 	templateDB []byte // an SQLite database with all tables, copied for each order
 }
 
-// Prove runs an order for each combination whose consumer is crashlab.NoDedup or crashlab.Inbox, and some orders
-// that are acknowledged early. With o.Nodes it runs only the combinations with an inbox and without extra
-// deliveries. An order that differs from the model is recorded in the report, and is not an error.
+// Prove runs a test case, called an order, for each combination whose consumer is crashlab.NoDedup or crashlab.Inbox.
+// It also runs some orders whose consumer acknowledges before the effect. With o.Nodes it runs only the combinations
+// with an inbox and without extra deliveries. An order whose outcome differs from the model of package crashlab is
+// recorded in the report, and is not an error.
 func Prove(ctx context.Context, o Options) (r crashlab.Report, err error) {
 	if runtime.GOOS == "windows" {
 		return r, errors.New("proof: the crash proof needs SIGKILL and is not supported on Windows: run it on Linux, macOS or WSL")
@@ -78,7 +79,7 @@ func Prove(ctx context.Context, o Options) (r crashlab.Report, err error) {
 	return p.prove(ctx, planOrders(o.Nodes))
 }
 
-// prepare compiles the program and makes the tables.
+// prepare compiles the actor program, and creates the tables in PostgreSQL or in p.templateDB.
 func (p *prover) prepare(ctx context.Context) (err error) {
 	if p.dir, err = os.MkdirTemp("", "msgpath-crashlab-"); err != nil {
 		return err
@@ -112,7 +113,7 @@ func (p *prover) prepare(ctx context.Context) (err error) {
 }
 
 // prove runs all orders, several at once.
-func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, error) {
+func (p *prover) prove(ctx context.Context, orders []orderPlan) (crashlab.Report, error) {
 	began := time.Now()
 	r := crashlab.Report{
 		Date: began.UTC().Truncate(time.Second), Commit: p.commit, Database: "SQLite", Transport: "file",
@@ -125,7 +126,7 @@ func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, er
 		r.Transport = "gossipsub"
 	}
 	var running errgroup.Group
-	running.SetLimit(2 * runtime.NumCPU()) // most orders wait for a lease or for the disk
+	running.SetLimit(2 * runtime.NumCPU()) // more than one per CPU: most orders wait for a lease or for the disk
 	var progressMu sync.Mutex
 	finished := 0
 	for i, o := range orders {
@@ -144,7 +145,7 @@ func (p *prover) prove(ctx context.Context, orders []order) (crashlab.Report, er
 			return nil
 		})
 	}
-	_ = running.Wait() // mismatches are in r
+	_ = running.Wait() // always nil: failures are recorded in r as mismatches
 	r.Seconds = time.Since(began).Seconds()
 	return r, ctx.Err()
 }
@@ -157,15 +158,15 @@ func createTables[Tx any](ctx context.Context, database string, open func(contex
 	return errors.Join(db.Create(ctx), db.Close())
 }
 
-// sideResult is the outcome of the processes of one side, the producer's or the consumer's.
+// sideResult is the outcome of the processes of one side: the producer with its dispatcher, or the consumer.
 type sideResult struct {
 	started int      // number of processes
 	killed  []string // crash points at which processes were killed
-	err     error    // set if a process did not end as planned; the side then starts no more
+	err     error    // set if a process did not end as planned; the side's remaining processes do not run
 }
 
 // runOrder runs the processes of one order and compares the outcome with the model.
-func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
+func (p *prover) runOrder(ctx context.Context, o orderPlan) crashlab.Order {
 	result := crashlab.Order{Combination: o.Combination, Acknowledges: crashlab.Completed, Killed: []string{}}
 	if o.Early {
 		result.Acknowledges = crashlab.Accepted
@@ -180,11 +181,12 @@ func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
 	o.Journal = actor.Journal(filepath.Join(dir, "journal"))
 
 	// 1. Run the processes. With relay nodes both sides run at the same time; otherwise the producer's side is first.
-	runSide := func(processes []process) (s sideResult) {
+	runSide := func(processes []processPlan) (s sideResult) {
 		job := o.Job
 		for _, proc := range processes {
 			job.Role, job.Database = proc.role, databases[proc.role]
-			for _, crashPoint := range slices.Compact([]string{proc.crashPoint, ""}) { // restart a killed process
+			// With a crash point the process runs twice: once to be killed there, and once to finish.
+			for _, crashPoint := range slices.Compact([]string{proc.crashPoint, ""}) {
 				s.started++
 				if s.err = p.runProcess(ctx, job, crashPoint); s.err != nil {
 					return s
@@ -196,20 +198,20 @@ func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
 		}
 		return s
 	}
-	var producing, consuming sideResult
+	var producerSide, consumerSide sideResult
 	var consumerDone sync.WaitGroup
-	last := len(o.processes) - 1
+	consumerIndex := len(o.processes) - 1
 	if p.Nodes {
-		consumerDone.Go(func() { consuming = runSide(o.processes[last:]) })
+		consumerDone.Go(func() { consumerSide = runSide(o.processes[consumerIndex:]) })
 	}
-	producing = runSide(o.processes[:last])
+	producerSide = runSide(o.processes[:consumerIndex])
 	journalErr := o.Journal.Add(actor.Event{Actor: actor.Producer, What: actor.Rests})
 	if !p.Nodes {
-		consuming = runSide(o.processes[last:])
+		consumerSide = runSide(o.processes[consumerIndex:])
 	}
 	consumerDone.Wait()
-	result.Processes = producing.started + consuming.started
-	result.Killed = slices.Concat(result.Killed, producing.killed, consuming.killed)
+	result.Processes = producerSide.started + consumerSide.started
+	result.Killed = slices.Concat(result.Killed, producerSide.killed, consumerSide.killed)
 
 	// 2. Compare the journal and the databases with the model.
 	got := crashlab.State{Combination: o.Combination}
@@ -230,7 +232,7 @@ func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
 	if p.Nodes {
 		want.Deliveries = got.Deliveries // not compared: gossipsub has no acknowledgements, so it does not redeliver
 	}
-	err = errors.Join(producing.err, journalErr, consuming.err, err)
+	err = errors.Join(producerSide.err, journalErr, consumerSide.err, err)
 	if err == nil && got != want {
 		err = errors.New("the databases are not as the model says")
 	}
@@ -244,25 +246,25 @@ func (p *prover) runOrder(ctx context.Context, o order) crashlab.Order {
 // prepareDatabases creates dir, and in it the SQLite files of one order unless p uses PostgreSQL. It returns the
 // database of each role.
 func (p *prover) prepareDatabases(dir string) (map[string]string, error) {
-	all := map[string]string{actor.Producer: p.Postgres, actor.Dispatcher: p.Postgres, actor.Consumer: p.Postgres}
+	databases := map[string]string{actor.Producer: p.Postgres, actor.Dispatcher: p.Postgres, actor.Consumer: p.Postgres}
 	if err := os.Mkdir(dir, 0o700); err != nil || p.Postgres != "" {
-		return all, err
+		return databases, err
 	}
 	producer, consumer := filepath.Join(dir, "producer.db"), filepath.Join(dir, "consumer.db")
-	all[actor.Producer], all[actor.Dispatcher], all[actor.Consumer] = producer, producer, consumer
-	return all, errors.Join(os.WriteFile(producer, p.templateDB, 0o600), os.WriteFile(consumer, p.templateDB, 0o600))
+	databases[actor.Producer], databases[actor.Dispatcher], databases[actor.Consumer] = producer, producer, consumer
+	return databases, errors.Join(os.WriteFile(producer, p.templateDB, 0o600), os.WriteFile(consumer, p.templateDB, 0o600))
 }
 
-// runProcess runs one process and waits for it. Unless crashPoint is "", the process must be killed there.
+// runProcess runs one process and waits for it. If crashPoint is not "", it is an error unless the process dies there.
 func (p *prover) runProcess(ctx context.Context, job actor.Job, crashPoint string) error {
-	text, err := json.Marshal(job)
+	jobJSON, err := json.Marshal(job)
 	if err != nil {
 		return err
 	}
 	processCtx, cancel := context.WithTimeout(ctx, actor.Limit)
 	defer cancel()
-	cmd := exec.CommandContext(processCtx, p.program, string(text))
-	procgroup.Isolate(cmd) // Ctrl-C reaches this process alone, which then kills the others
+	cmd := exec.CommandContext(processCtx, p.program, string(jobJSON))
+	procgroup.Isolate(cmd) // Ctrl-C reaches only the prover, which then kills its child processes
 	if crashPoint != "" {
 		cmd.Env = append(os.Environ(), crashpoint.Variable+"="+crashPoint+":1")
 	}
@@ -284,8 +286,8 @@ func (p *prover) runProcess(ctx context.Context, job actor.Job, crashPoint strin
 	return nil
 }
 
-// readState adds to s what the journal's events and the databases say about order o.
-func readState[Tx any](ctx context.Context, o order, s *crashlab.State, events []actor.Event, databases map[string]string, open func(context.Context, string) (actor.Database[Tx], error)) error {
+// readState fills s with the outcome of order o, which it reads from the journal's events and from the databases.
+func readState[Tx any](ctx context.Context, o orderPlan, s *crashlab.State, events []actor.Event, databases map[string]string, open func(context.Context, string) (actor.Database[Tx], error)) error {
 	seenKeys := make(map[string]bool)
 	for _, e := range events {
 		switch e.What {

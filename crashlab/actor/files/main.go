@@ -1,5 +1,5 @@
-// Command files is a process of the crash lab's proof. The journal, a file, serves as the broker: it records
-// each published message and each acknowledgement. Package proof starts the command.
+// Command files is the producer, dispatcher or consumer that package proof starts and kills to check the crash lab's
+// model. The journal, a file, serves as the message broker: it records each publication and each acknowledgement.
 package main
 
 import (
@@ -46,7 +46,8 @@ func journalPublisher(job actor.Job) delivery.Publisher {
 	}
 }
 
-// consumeWithoutDedup runs the effect for every delivery, repeated or not. It does not use package delivery.
+// consumeWithoutDedup runs the effect (an invoice row or an external API call) for every delivery, even a
+// duplicate. It does not use package delivery.
 func consumeWithoutDedup[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
 	return receive(job, func(env *message.Envelope) error {
 		hash, err := env.Hash(counters.Site{})
@@ -71,7 +72,8 @@ func consumeWithoutDedup[Tx any](ctx context.Context, job actor.Job, db actor.Da
 	})
 }
 
-// consumeWithInbox passes each delivery to the inbox of package delivery, which drops repeats.
+// consumeWithInbox passes each delivery to the inbox of package delivery, which drops duplicates. It acknowledges a
+// delivery after the inbox has run the effect. With job.Early it acknowledges all deliveries first.
 func consumeWithInbox[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
 	d, err := actor.NewDelivery(ctx, job, db)
 	if err != nil {
@@ -101,8 +103,8 @@ func runUntilIdle[Tx any](ctx context.Context, d *delivery.Delivery[Tx], publish
 	return errors.Join(err, <-done)
 }
 
-// receive calls handle with each delivery that was not acknowledged, and then acknowledges the delivery. The
-// first published message is delivered job.Extra more times.
+// receive plays the broker. It calls handle with each delivery that the journal does not show as acknowledged, and
+// then records the acknowledgement. The first published message is delivered 1+job.Extra times.
 func receive(job actor.Job, handle func(*message.Envelope) error) error {
 	for {
 		events, err := job.Journal.Events()
