@@ -14,7 +14,7 @@ import (
 // covers, kills them at that combination's crash points, and compares the outcome with this package's model.
 type Report struct {
 	Date      time.Time `json:"date"`
-	Commit    string    `json:"commit"` // Git commit that the processes were built from; "+dirty" marks uncommitted changes
+	Commit    string    `json:"commit"` // Git commit of the processes' source; "+dirty" marks uncommitted changes
 	Database  string    `json:"database"`
 	Transport string    `json:"transport"`
 	CPUs      int       `json:"cpus"`
@@ -33,7 +33,7 @@ type Order struct {
 	Deliveries   int     `json:"deliveries"`
 	Effects      int     `json:"effects"`
 	Verdict      Verdict `json:"verdict"`
-	Mismatch     string  `json:"mismatch,omitempty"` // what differs from the model, followed by the real and the predicted steps
+	Mismatch     string  `json:"mismatch,omitempty"` // what differs from the model, with the real and predicted steps
 }
 
 // Values of Order.Acknowledges, which says when the consumer acknowledges a delivery.

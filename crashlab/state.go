@@ -227,7 +227,8 @@ func (s *State) stepConsumer() {
 			s.nextStep, crashPoint = s.effectStep(), BeforeEffect
 		}
 	}
-	if crashPoint != NoCrash && crashPoint == s.ConsumerCrash && s.Deliveries == 1 { // the consumer dies only during the first delivery
+	// The consumer dies only during the first delivery.
+	if crashPoint != NoCrash && crashPoint == s.ConsumerCrash && s.Deliveries == 1 {
 		s.nextStep = ConsumerDies
 	}
 }
