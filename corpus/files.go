@@ -105,7 +105,8 @@ func repair(path string) error {
 		return err
 	}
 	d := newDecoder(f)
-	for err = d.readHeader(); err == nil; {
+	err = d.readHeader()
+	for err == nil {
 		_, err = d.next()
 	}
 	if !errors.Is(err, errTruncated) || d.validEnd == 0 {

@@ -58,7 +58,8 @@ func OpenSQLite(_ context.Context, file string) (Database[*sql.Tx], error) {
 			return err
 		},
 		Count: func(ctx context.Context, query string) (n int, err error) {
-			return n, db.QueryRowContext(ctx, query).Scan(&n)
+			err = db.QueryRowContext(ctx, query).Scan(&n)
+			return n, err
 		},
 		Close: db.Close,
 	}, nil
@@ -77,7 +78,8 @@ func OpenPostgres(ctx context.Context, url string) (Database[pgx.Tx], error) {
 			return err
 		},
 		Count: func(ctx context.Context, query string) (n int, err error) {
-			return n, pool.QueryRow(ctx, query).Scan(&n)
+			err = pool.QueryRow(ctx, query).Scan(&n)
+			return n, err
 		},
 		Close: func() error { pool.Close(); return nil },
 	}, nil

@@ -146,8 +146,11 @@ func Produce[Tx any](ctx context.Context, job Job, db Database[Tx], publish deli
 	}); err != nil {
 		return err
 	}
-	if err := job.Journal.Add(Event{Actor: job.Role, What: Committed}); err != nil || job.Producer == crashlab.Outbox {
+	if err := job.Journal.Add(Event{Actor: job.Role, What: Committed}); err != nil {
 		return err
+	}
+	if job.Producer == crashlab.Outbox {
+		return nil
 	}
 
 	crashpoint.Pass("producer.committed")
@@ -177,6 +180,7 @@ func Handle[Tx any](job Job, db Database[Tx], d *delivery.Delivery[Tx]) {
 		return
 	}
 	d.Prepare(Order.Topic, func(_ context.Context, m delivery.Message) (delivery.Handler[Tx], error) {
-		return func(context.Context, Tx, delivery.Message) error { return nil }, job.Call(m.Key)
+		err := job.Call(m.Key)
+		return func(context.Context, Tx, delivery.Message) error { return nil }, err
 	})
 }

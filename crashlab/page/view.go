@@ -160,7 +160,8 @@ func newView() (view, error) {
 
 // designOf returns c without crashes and extra deliveries.
 func designOf(c crashlab.Combination) crashlab.Combination {
-	c.ProducerCrash, c.ConsumerCrash, c.Extra = crashlab.NoCrash, crashlab.NoCrash, 0
+	c.ProducerCrash, c.ConsumerCrash = crashlab.NoCrash, crashlab.NoCrash
+	c.Extra = 0
 	return c
 }
 
@@ -231,7 +232,8 @@ func (b *dataBuilder) addRun(r crashlab.Result, p panel) {
 	for _, f := range p.Figures {
 		run = append(run, f.Value)
 	}
-	run = append(run, intern(b, &b.Answers, p.Answer, func() answer { return p.Answer }), b.internWord(p.Why), b.internWord(p.Design), b.internWord(p.Badge))
+	run = append(run, intern(b, &b.Answers, p.Answer, func() answer { return p.Answer }))
+	run = append(run, b.internWord(p.Why), b.internWord(p.Design), b.internWord(p.Badge))
 
 	firstReceive := slices.IndexFunc(r.Steps, func(s crashlab.State) bool { return s.Kind == crashlab.Receive })
 	if firstReceive < 0 {

@@ -31,8 +31,13 @@ func planOrder(c crashlab.Combination) orderPlan {
 	o := orderPlan{Job: actor.Job{Combination: c}, want: crashlab.Run(c)}
 	if c.Producer == crashlab.Outbox {
 		producerPoints := map[string]string{crashlab.BeforeCommit: "producer.stored"}
-		dispatcherPoints := map[string]string{crashlab.AfterCommit: "delivery.claimed", crashlab.AfterPublish: "delivery.published"}
-		o.processes = []processPlan{{actor.Producer, producerPoints[c.ProducerCrash]}, {actor.Dispatcher, dispatcherPoints[c.ProducerCrash]}}
+		dispatcherPoints := map[string]string{
+			crashlab.AfterCommit: "delivery.claimed", crashlab.AfterPublish: "delivery.published",
+		}
+		o.processes = []processPlan{
+			{actor.Producer, producerPoints[c.ProducerCrash]},
+			{actor.Dispatcher, dispatcherPoints[c.ProducerCrash]},
+		}
 	} else {
 		producerPoints := map[string]string{crashlab.BeforeCommit: "producer.stored", crashlab.AfterCommit: "producer.committed", crashlab.AfterPublish: "producer.published"}
 		o.processes = []processPlan{{actor.Producer, producerPoints[c.ProducerCrash]}}

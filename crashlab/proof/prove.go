@@ -251,7 +251,9 @@ func (p *prover) prepareDatabases(dir string) (map[string]string, error) {
 		return databases, err
 	}
 	producer, consumer := filepath.Join(dir, "producer.db"), filepath.Join(dir, "consumer.db")
-	databases[actor.Producer], databases[actor.Dispatcher], databases[actor.Consumer] = producer, producer, consumer
+	databases[actor.Producer] = producer
+	databases[actor.Dispatcher] = producer
+	databases[actor.Consumer] = consumer
 	return databases, errors.Join(os.WriteFile(producer, p.templateDB, 0o600), os.WriteFile(consumer, p.templateDB, 0o600))
 }
 
