@@ -15,14 +15,14 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
-// Code holds Go files of a package, either its source files or its tests, as the base or the working tree has them.
+// Code holds either the non-test Go files or the test files of a package, from the base or from the working tree.
 type Code struct {
 	Package   *gotree.Package // nil if the tree lacks the package
-	Files     []*edit.File    // have absolute names; they are shared, so parse a file again to edit it
+	Files     []*edit.File    // named by absolute paths; callers share them, so parse a file again before editing it
 	Functions []*Function
 
-	// Unparsed has the errors of the files that are missing from Files. Either the package does not compile,
-	// or it has syntax that is newer than this program.
+	// Unparsed has the errors of the files that could not be read or parsed, and are therefore missing from Files.
+	// Either the package does not compile, or it uses syntax from a later Go release than msgpath was built with.
 	Unparsed error
 
 	lineSet      map[string]bool   // the lines of all files, each passed through withoutSpaces
@@ -123,7 +123,7 @@ func tokensOf(code []byte) string {
 		switch {
 		case kind == token.EOF:
 			return text.String()
-		case kind == token.SEMICOLON || kind == token.COMMA: // a line break can add either token
+		case kind == token.SEMICOLON || kind == token.COMMA: // skipped, because a line break can add either token
 		case kind == token.COMMENT && !strings.HasPrefix(literal, "//go:"):
 		default:
 			text.WriteString(cmp.Or(literal, kind.String()) + " ")

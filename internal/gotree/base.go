@@ -20,17 +20,18 @@ import (
 // ErrNoModule is the error of [Tree.Base] if the change has added the main module.
 var ErrNoModule = errors.New("the base does not have this module")
 
-// Base returns the working tree without its change. undo is an overlay with the base's version of each file that may
-// differ. Its keys must not contain symbolic links.
+// Base returns the "base" of t, which is the working tree without its change. baseFiles is an overlay with the base's
+// version of each file that may differ. Its keys must not contain symbolic links.
 //
-// If the base's module files keep the go command from listing its packages, Base sets [Tree.Broken] and returns no
-// error, because the change may repair those files. If the base's dependencies cannot be downloaded, Base returns an
-// error, because the base itself may well be sound.
-func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
+// If the go command cannot list the base's packages because of its go.mod or another module file, Base sets
+// [Tree.Broken] and returns no error, because the change may repair that file. If the base's dependencies cannot be
+// downloaded, Base returns an error instead, because nothing need be wrong with the base itself.
+func (t *Tree) Base(ctx context.Context, baseFiles Overlay) (*Tree, error) {
 	base := t.clone()
 	base.Name = "the base"
-	base.Overlay = t.withSymlinkNames(undo)
-	// CI often keeps these directories inside the checkout, without telling git to ignore them.
+	base.Overlay = t.withSymlinkNames(baseFiles)
+	// CI often keeps these directories inside the checkout, without telling git to ignore them. Their files then
+	// look as if the change had added them, but the base needs them too.
 	for _, dir := range []string{t.Go["GOMODCACHE"], t.Go["GOCACHE"], t.Scratch} {
 		if dir, err := RealPath(dir); err == nil {
 			base.dropFromOverlay(dir)
@@ -38,7 +39,7 @@ func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 	}
 	for name, replacement := range t.Overlay { // the user's overlay, from GOFLAGS
 		if replacement != "" {
-			replacement = undo.Actual(replacement)
+			replacement = baseFiles.Actual(replacement)
 		}
 		base.Overlay[name] = replacement
 	}
@@ -49,7 +50,8 @@ func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 
 	base.Broken = base.loadBase(ctx, t)
 	if base.Broken != nil {
-		// If no module file differs, only the overlay can be at fault.
+		// Without a changed module file, the base has the same modules as the working tree, whose packages could be
+		// listed. The error is then caused by the overlay, and does not mean that the base is broken.
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(base.Overlay)), IsModuleFile) {
 			return nil, fmt.Errorf("list the packages of the base: %w", base.Broken)
 		}
@@ -64,16 +66,16 @@ func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 	return base, ctx.Err()
 }
 
-// withSymlinkNames returns a copy of undo that also has each name by which the go command reaches one of its files
-// through a symbolic link. The go command does not resolve links when it looks up a file in an overlay.
-func (t *Tree) withSymlinkNames(undo Overlay) Overlay {
-	all := maps.Clone(undo)
+// withSymlinkNames returns a copy of baseFiles with an additional entry for each file that the go command reaches
+// through a symbolic link, under the name with the link. The go command does not resolve links in overlay lookups.
+func (t *Tree) withSymlinkNames(baseFiles Overlay) Overlay {
+	all := maps.Clone(baseFiles)
 	for _, p := range t.Packages {
 		if !p.Module.IsLocal() {
 			continue
 		}
 		if dir, err := filepath.EvalSymlinks(p.Module.Dir); err == nil && dir != p.Module.Dir {
-			for name, replacement := range undo {
+			for name, replacement := range baseFiles {
 				if rest, inside := Relative(dir, name); inside {
 					all[filepath.Join(p.Module.Dir, rest)] = replacement
 				}
@@ -84,7 +86,7 @@ func (t *Tree) withSymlinkNames(undo Overlay) Overlay {
 				continue
 			}
 			target, _ := filepath.EvalSymlinks(name) // a file that is missing is in no overlay
-			if replacement, replaced := undo[target]; replaced {
+			if replacement, replaced := baseFiles[target]; replaced {
 				all[name] = replacement
 			}
 		}
@@ -92,8 +94,8 @@ func (t *Tree) withSymlinkNames(undo Overlay) Overlay {
 	return all
 }
 
-// keepUncommittedModules drops from the overlay each directory that a replace directive of the base names but that
-// the base's commit lacks, such as a local clone of a dependency. The base could not be built without them.
+// keepUncommittedModules lets the base see each directory that one of its replace directives names but that its commit
+// lacks, such as a local clone of a dependency. The overlay would hide such a directory, and the base would not build.
 func (t *Tree) keepUncommittedModules() {
 	for _, module := range t.Modules {
 		name := filepath.Join(module, "go.mod")
@@ -119,23 +121,25 @@ func (t *Tree) dropFromOverlay(dir string) {
 	maps.DeleteFunc(t.Overlay, func(name, _ string) bool { return strings.HasPrefix(name, dir+string(filepath.Separator)) })
 }
 
+// loadBase chooses the workspace and the Go release of the base t, and lists its packages. head is the working tree.
 func (t *Tree) loadBase(ctx context.Context, head *Tree) error {
 	work := head.workFile
 	if os.Getenv("GOWORK") == "" {
 		work = cmp.Or(t.Enclosing(t.Dir, "go.work"), work)
 	}
-	if work != "" && !t.Has(work) { // an uncommitted go.work applies to both sides
+	if work != "" && !t.Has(work) { // an uncommitted go.work applies to the base as well
 		delete(t.Overlay, work)
 		delete(t.Overlay, work+".sum")
 	}
-	// Counts depend on the Go release, so the base must use the working tree's even if it asks for another.
+	// The counts that msgpath compares depend on the Go release. So the base must be built with the same release as the
+	// working tree, even if it asks for another.
 	if release, _, _ := strings.Cut(t.Go["GOVERSION"], " "); version.IsValid(release) && t.Go["GOTOOLCHAIN"] != "local" {
 		t.env = append(t.env, "GOTOOLCHAIN="+release)
 	}
 	if err := t.useWorkspace(work); err != nil {
 		return err
 	}
-	if _, changed := t.Overlay[t.vendorListPath()]; changed && !modFlag.MatchString(t.Go["GOFLAGS"]) {
+	if _, changed := t.Overlay[t.vendorListPath()]; changed && !nonVendorModFlag.MatchString(t.Go["GOFLAGS"]) {
 		return t.listWithChangedVendorList(ctx)
 	}
 	return t.listPackages(ctx)
@@ -147,12 +151,13 @@ func IsModuleFile(name string) bool {
 	return isVendorList || slices.Contains([]string{"go.mod", "go.sum", "go.work", "go.work.sum"}, filepath.Base(name))
 }
 
-// lacksPackagesOf reports whether t cannot load an imported package, unless other has an error for that package too.
+// lacksPackagesOf reports whether t imports a package that it cannot find. It ignores a package that has an error in
+// the other tree too.
 func (t *Tree) lacksPackagesOf(other *Tree) bool {
 	for path, p := range t.Packages {
-		theirs := other.Packages[path]
+		inOther := other.Packages[path]
 		isMissing := p.Error != nil && len(p.SourceFiles()) == 0 && !slices.Contains(t.Checked, p)
-		if isMissing && (theirs == nil || theirs.Error == nil) {
+		if isMissing && (inOther == nil || inOther.Error == nil) {
 			return true
 		}
 	}

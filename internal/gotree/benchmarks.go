@@ -14,7 +14,7 @@ type Benchmark struct{ Package, Function string }
 
 func (b Benchmark) String() string { return b.Function + " in " + b.Package }
 
-// Benchmarks returns the benchmarks of the checked packages, whether or not [Options.Bench] selects them.
+// Benchmarks returns the benchmarks of the packages in t.Checked, whether or not [Options.Bench] selects them.
 func (t *Tree) Benchmarks() (all []Benchmark, err error) {
 	for _, p := range t.Checked {
 		var functions []string
@@ -26,7 +26,8 @@ func (t *Tree) Benchmarks() (all []Benchmark, err error) {
 			functions = append(functions, BenchmarksIn(source)...)
 		}
 		for i, function := range functions {
-			// The package and its external tests may use one name, and go test then runs both.
+			// The package and its external test package may each have a benchmark of this name. List it once, since
+			// go test runs both under that name.
 			if slices.Index(functions, function) == i {
 				all = append(all, Benchmark{p.ImportPath, function})
 			}

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// CompiledFiles returns the absolute names of the Go files that the compiler gets for a package. It runs cgo,
-// whose output is in the build cache.
+// CompiledFiles returns the absolute names of the Go files that the compiler gets for a package. For a cgo package it
+// runs cgo, and the result includes the files that cgo generates, which are in the build cache.
 func (t *Tree) CompiledFiles(ctx context.Context, pkg string) ([]string, error) {
 	out, err := t.goOutput(ctx, []string{"list"}, "-compiled", "-buildvcs=false", "-json=Dir,CompiledGoFiles", "--", pkg)
 	if err != nil {

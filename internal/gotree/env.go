@@ -19,10 +19,11 @@ import (
 type Env map[string]string
 
 var (
-	modFlag = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
+	// nonVendorModFlag matches the -mod flags that make the go command ignore a vendor directory.
+	nonVendorModFlag = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
 
-	// droppedFlag matches the words of GOFLAGS that are meant for the user's own go test. -json changes what
-	// go list prints, and a build with coverage ignores the overlay when it reads its files.
+	// droppedFlag matches the flags that readEnv removes from GOFLAGS. The user sets them for go test, but they break
+	// this package: -json changes what go list prints, and a build with coverage reads source files without the overlay.
 	droppedFlag = regexp.MustCompile(`^["']?--?(json|cover|covermode|coverpkg|coverprofile)(=|["']?$)`)
 )
 
@@ -36,12 +37,13 @@ func readEnv(ctx context.Context, dir string) (env Env, err error) {
 	}
 	delete(env, "GOGCCFLAGS") // names a new temporary directory each time
 	// With -mod=mod the go command would edit go.mod.
-	env["GOFLAGS"] = modFlag.ReplaceAllString(env["GOFLAGS"], "-mod=readonly")
+	env["GOFLAGS"] = nonVendorModFlag.ReplaceAllString(env["GOFLAGS"], "-mod=readonly")
 	env["GOFLAGS"] = strings.Join(slices.DeleteFunc(flagWord.FindAllString(env["GOFLAGS"], -1), droppedFlag.MatchString), " ")
 	if env["GOWORK"] == "off" {
 		env["GOWORK"] = ""
 	}
-	env["GOWORK"] = inRealDir(env["GOWORK"]) // if GOWORK=$PWD/go.work had a symlink, no module would contain dir
+	// dir has no symbolic links. If GOWORK had one, as $PWD/go.work may, no module would contain dir.
+	env["GOWORK"] = resolveDirLinks(env["GOWORK"])
 	if env["GOMOD"] == os.DevNull {
 		env["GOMOD"] = ""
 	}
@@ -70,7 +72,7 @@ func (env Env) Flag(name string) (value string, found bool) {
 	return value, found
 }
 
-// flagWord matches a word of GOFLAGS, where quotes can stand only around a whole word.
+// flagWord matches one word of GOFLAGS. The go command allows quotes only around a whole word.
 var flagWord = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
 
 // DefaultLimit is the timeout for one process of a test binary, unless GOFLAGS has a -timeout.

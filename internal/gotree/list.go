@@ -13,7 +13,8 @@ import (
 	"strings"
 )
 
-// A listEntry is one entry of go list -test -deps: a package, its variant for a test, or a test's main package.
+// A listEntry is one entry of go list -test -deps: a package, a "variant" (the package as compiled for the test of
+// ForTest), or the generated main package of a test.
 type listEntry struct {
 	Package
 	ForTest        string
@@ -76,7 +77,7 @@ func (t *Tree) addPackages(entries []*listEntry) {
 	for _, entry := range mains {
 		t.Packages[strings.TrimSuffix(entry.ImportPath, ".test")].TestGODEBUG = entry.DefaultGODEBUG
 	}
-	// A package that imports the one under test, and that only its tests import, is listed only as a variant.
+	// Some packages are listed only as variants. That happens to y if y imports x and only the tests of x import y.
 	for _, entry := range variants {
 		if t.Packages[entry.ImportPath] == nil && entry.ImportPath != entry.ForTest+"_test" {
 			t.Packages[entry.ImportPath] = &entry.Package
@@ -91,7 +92,7 @@ func withoutVariant(path string) string {
 	return path
 }
 
-// checkPatternsMatch returns the errors of the patterns that name no package.
+// checkPatternsMatch returns an error for each of t.Patterns that names no package, joined into one.
 func (t *Tree) checkPatternsMatch() (err error) {
 	for _, p := range t.Checked {
 		if p.Error != nil && len(p.SourceFiles())+len(p.TestFiles()) == 0 {
@@ -102,7 +103,8 @@ func (t *Tree) checkPatternsMatch() (err error) {
 }
 
 // localPath returns pattern as an absolute path, and whether pattern names directories rather than import paths.
-// It resolves the symbolic links of an absolute pattern that exists. A relative one is joined to t.Dir, which has none.
+// It resolves the symbolic links in an absolute pattern if that path exists. It joins a relative pattern to t.Dir,
+// whose links are already resolved.
 func (t *Tree) localPath(pattern string) (path string, isLocal bool) {
 	if !filepath.IsAbs(pattern) {
 		return filepath.Join(t.Dir, pattern), build.IsLocalImport(filepath.ToSlash(pattern))
@@ -122,8 +124,8 @@ func (t *Tree) wildcardRoot(pattern string) string {
 	return ""
 }
 
-// expandedPatterns returns the patterns for go list. To the go command, ./... ends at the next go.mod, even
-// if that module is in the workspace. So each module below a wildcard gets a pattern of its own.
+// expandedPatterns returns t.Patterns as go list needs them. For the go command, ./... does not match a directory with
+// its own go.mod, even if that module is in the workspace. So each module below a wildcard gets a pattern of its own.
 func (t *Tree) expandedPatterns() (patterns []string) {
 	for _, pattern := range t.Patterns {
 		root := t.wildcardRoot(pattern)
@@ -135,21 +137,21 @@ func (t *Tree) expandedPatterns() (patterns []string) {
 			continue
 		}
 		isInModule := false
-		var below []string
+		var nestedPatterns []string
 		for _, module := range t.Modules {
 			if _, inside := Relative(module, root); inside {
 				isInModule = true
 			} else if _, inside := Relative(root, module); inside {
-				below = append(below, filepath.Join(module, "..."))
+				nestedPatterns = append(nestedPatterns, filepath.Join(module, "..."))
 			}
 		}
 		if filepath.IsAbs(pattern) {
 			pattern = filepath.Join(root, "...")
 		}
-		if isInModule || len(below) == 0 {
+		if isInModule || len(nestedPatterns) == 0 {
 			patterns = append(patterns, pattern)
 		}
-		patterns = append(patterns, below...)
+		patterns = append(patterns, nestedPatterns...)
 	}
 	return patterns
 }

@@ -29,7 +29,7 @@ func (t *Tree) NestedModules() (dirs []string) {
 	return dirs
 }
 
-// IsHidden reports whether a directory with this name has none of a module's own packages.
+// IsHidden reports whether a search for a module's own packages should skip a directory with this base name.
 func IsHidden(dir string) bool {
 	return strings.HasPrefix(dir, ".") || strings.HasPrefix(dir, "_") || slices.Contains([]string{"testdata", "vendor", "node_modules"}, dir)
 }

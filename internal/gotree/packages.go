@@ -23,7 +23,7 @@ type Package struct {
 	testFields
 }
 
-// testFields is the part of a [Package] that only its own test binary has.
+// testFields holds the fields of a [Package] that describe its tests.
 type testFields struct {
 	TestGoFiles, XTestGoFiles       []string
 	TestEmbedFiles, XTestEmbedFiles []string
@@ -39,7 +39,8 @@ type Module struct {
 	Replace                              *Module
 }
 
-// Source returns what provides the files of a module: its version, or what replaces it.
+// Source identifies where the files of a module come from. It returns the module's version or, if the module is
+// replaced, the replacement, such as "../lib" or "example.org/fork v1.0.1".
 func (m *Module) Source() string {
 	if m.Replace == nil {
 		return m.Version
@@ -108,8 +109,8 @@ func (p *Package) absolute(lists ...[]string) (names []string) {
 	return names
 }
 
-// Deps returns the packages in the test binary of a package, itself included and the standard library
-// left out, ordered by import path.
+// Deps returns the packages in the test binary of pkg, ordered by import path. The result includes pkg itself, but
+// not the standard library.
 func (t *Tree) Deps(pkg string) (deps []*Package) {
 	root := t.Packages[pkg]
 	if root == nil {
@@ -128,8 +129,8 @@ func (t *Tree) Deps(pkg string) (deps []*Package) {
 	return deps
 }
 
-// Importers returns the other checked packages whose test binaries contain a package. Those that import
-// it directly come first.
+// Importers returns the other packages in t.Checked whose test binaries contain pkg. Those that import pkg directly
+// come first.
 func (t *Tree) Importers(pkg string) []*Package {
 	var direct, indirect []*Package
 	for _, p := range t.Checked {

@@ -23,7 +23,8 @@ type Options struct {
 // Everything is the default package pattern.
 const Everything = "./..."
 
-// A Tree is one side of a comparison, such as the working tree or its base. It does not change once it is returned.
+// A Tree is one "side" of a comparison, such as the working tree or its base (the working tree without its change).
+// A Tree does not change once it is returned.
 type Tree struct {
 	Options
 	Overlay // what differs from the files on disk
@@ -33,16 +34,16 @@ type Tree struct {
 	Limit   time.Duration // the timeout for one process of a test binary
 	Scratch string        // a temporary directory that all sides share
 
-	Modules  []string            // directories of the main module, or of all in the workspace
+	Modules  []string            // the directory of the main module, or those of all modules in the workspace
 	Packages map[string]*Package // by import path: those in Checked, and all that they or their tests import
 	Checked  []*Package          // the packages that Patterns name, ordered by import path
-	Broken   error               // why the go command cannot list a base's packages; Packages is then empty
+	Broken   error               // set only in a base whose packages go list cannot load; Packages is then empty
 
 	env      []string // added to the environment of the go command
 	workFile string   // the go.work of this side, or ""
 
-	// vendorOverlay holds generated go.mod and go.work files that make the go command use a vendor directory that it
-	// would otherwise refuse. They are not part of the change, so only the go command sees them.
+	// vendorOverlay holds generated go.mod and go.work files that make the go command use the base's vendor directory:
+	// see listWithChangedVendorList. They are not part of the change, so they are kept out of Overlay.
 	vendorOverlay Overlay
 }
 
@@ -80,7 +81,8 @@ func Open(ctx context.Context, o Options) (t *Tree, err error) {
 
 func (t *Tree) load(ctx context.Context) error {
 	t.env = []string{
-		// The go command names files after $PWD, even with -C, and ignores an overlay that spells them differently.
+		// The go command derives absolute file names from $PWD, even with -C. If $PWD reached t.Dir through a symbolic
+		// link, those names would not match the overlay's.
 		"PWD=" + t.Dir,
 		"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " "), // if GOFLAGS were empty, the value from go env -w would apply
 	}
@@ -109,7 +111,7 @@ func (t *Tree) clone() *Tree {
 }
 
 // Edited returns a copy of t in which some files have new contents. texts maps absolute file names to the contents,
-// and nil removes a file. The graph of packages stays as it is.
+// and nil removes a file. Edited does not list the packages again, so Packages does not reflect the edits.
 func (t *Tree) Edited(texts map[string][]byte) (*Tree, error) {
 	saved, err := t.saveOverlay(texts)
 	if err != nil {
@@ -140,8 +142,8 @@ func (t *Tree) saveOverlay(texts map[string][]byte) (Overlay, error) {
 	return saved, nil
 }
 
-// WithTests returns a copy of t in which pkg has other's test files, and the files that they embed. Only other
-// needs to have pkg.
+// WithTests returns a copy of t in which the test files of pkg, and the files that they embed, come from the other
+// tree. The other tree must have pkg, but t need not.
 func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 	mixed := t.clone()
 	ours, theirs := t.Packages[pkg], other.Packages[pkg]
@@ -164,7 +166,7 @@ func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 	p := *ours
 	p.testFields = theirs.testFields
 	mixed.Packages[pkg] = &p
-	// The new tests may import packages that no test of this side needed.
+	// The other tree's tests may import packages that t has not listed, because none of its own tests need them.
 	for _, dep := range other.Deps(pkg) {
 		if mixed.Packages[dep.ImportPath] == nil && slices.ContainsFunc(dep.Inputs(), mixed.Has) {
 			mixed.Packages[dep.ImportPath] = dep
@@ -173,21 +175,21 @@ func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 	return mixed
 }
 
-// goArgs returns the arguments for a go command that uses the tree's overlay. verb has the one or two words of
-// the subcommand, such as mod download.
-func (t *Tree) goArgs(verb []string, args ...string) ([]string, error) {
+// goArgs returns the arguments for a go command that uses the tree's overlay. subcommand has one or two words, such
+// as "list" or "mod", "download".
+func (t *Tree) goArgs(subcommand []string, args ...string) ([]string, error) {
 	if len(t.Overlay) == 0 {
-		return slices.Concat(verb, args), nil
+		return slices.Concat(subcommand, args), nil
 	}
 	all := maps.Clone(t.Overlay)
 	maps.Copy(all, t.vendorOverlay)
 	overlay, err := all.saveAsFlag(t.Scratch)
-	return slices.Concat(verb, []string{overlay}, args), err
+	return slices.Concat(subcommand, []string{overlay}, args), err
 }
 
 // goOutput runs a go command with the tree's overlay and environment, and returns its standard output.
-func (t *Tree) goOutput(ctx context.Context, verb []string, args ...string) ([]byte, error) {
-	args, err := t.goArgs(verb, args...)
+func (t *Tree) goOutput(ctx context.Context, subcommand []string, args ...string) ([]byte, error) {
+	args, err := t.goArgs(subcommand, args...)
 	if err != nil {
 		return nil, err
 	}

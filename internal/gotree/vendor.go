@@ -21,32 +21,32 @@ func (t *Tree) vendorListPath() string {
 // usesVendorDir reports whether the go command takes dependencies from a vendor directory that is on disk.
 func (t *Tree) usesVendorDir() bool {
 	_, err := os.Stat(t.vendorListPath())
-	return err == nil && !modFlag.MatchString(t.Go["GOFLAGS"])
+	return err == nil && !nonVendorModFlag.MatchString(t.Go["GOFLAGS"])
 }
 
-// listWithChangedVendorList lists the packages of a base whose vendor/modules.txt differs from the file on disk. The
-// go command ignores the overlay for that file, so the base cannot be built with -mod=vendor. Instead, each module is
-// replaced by its directory in vendor:
+// listWithChangedVendorList lists the packages of a base (a tree without the change) whose vendor/modules.txt differs
+// from the file on disk. The go command ignores the overlay for that file, so the base cannot be built with
+// -mod=vendor. Instead, each module is replaced by its directory in vendor:
 //
 //	replace example.org/lib => /shop/vendor/example.org/lib
 //
-// That needs no network and keeps the patches in vendor. Unlike a copy of vendor elsewhere, it also keeps the
-// names of the files, so unchanged packages come from the build cache.
+// This needs no network, and keeps any edits that the user has made to vendored code. Unlike copying vendor to another
+// directory, it also keeps the names of the files, so unchanged packages come from the build cache.
 func (t *Tree) listWithChangedVendorList(ctx context.Context) error {
 	t.env = append(t.env, "GOFLAGS="+t.Go["GOFLAGS"]+" -mod=readonly")
 	list, err := t.ReadFile(t.vendorListPath())
 	isWorkspaceList := strings.HasPrefix(string(list), "## workspace")
-	if err != nil || isWorkspaceList != (t.workFile != "") { // the base does not vendor
+	if err != nil || isWorkspaceList != (t.workFile != "") { // the base does not use a vendor directory
 		return t.listPackages(ctx)
 	}
 	modules := parseVendorList(string(list))
-	if err := t.replaceByVendored(modules); err != nil {
+	if err := t.replaceWithVendorDirs(modules); err != nil {
 		return err
 	}
 	if err := t.listPackages(ctx); err != nil {
 		return err
 	}
-	// Restore the versions that -mod=vendor would report, so that the sides can be compared.
+	// Restore the versions that -mod=vendor would report, so that they can be compared with the working tree's.
 	for _, p := range t.Packages {
 		if p.Module != nil && !p.Module.Main && modules[p.Module.Path] != nil {
 			p.Module = modules[p.Module.Path]
@@ -81,8 +81,8 @@ func parseVendorList(list string) map[string]*Module {
 	return modules
 }
 
-// replaceByVendored fills t.vendorOverlay with module files that replace each of modules by its directory in vendor.
-func (t *Tree) replaceByVendored(modules map[string]*Module) error {
+// replaceWithVendorDirs fills t.vendorOverlay with module files that replace each module by its directory in vendor.
+func (t *Tree) replaceWithVendorDirs(modules map[string]*Module) error {
 	texts := make(map[string][]byte)
 	var directives strings.Builder
 	for path, m := range modules {
@@ -107,7 +107,7 @@ func (t *Tree) replaceByVendored(modules map[string]*Module) error {
 			mainModuleDirs = append(mainModuleDirs, moduleDir(t.workFile, use.Path))
 		}
 		for _, replace := range work.Replace {
-			replace.Syntax.Token = nil
+			replace.Syntax.Token = nil // Cleanup removes a line without tokens
 		}
 		work.Syntax.Cleanup()
 		texts[t.workFile] = modfile.Format(work.Syntax)
@@ -127,7 +127,7 @@ func (t *Tree) replaceByVendored(modules map[string]*Module) error {
 	return err
 }
 
-// withoutDependencies returns the text of a go.mod without the directives that choose other modules.
+// withoutDependencies returns the text of a go.mod without its require, replace and exclude directives.
 func (t *Tree) withoutDependencies(name string) ([]byte, error) {
 	text, err := t.ReadFile(name)
 	if err != nil {

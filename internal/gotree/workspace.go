@@ -9,10 +9,10 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// useWorkspace makes the go command use this side's version of the given go.work file, or no workspace if file is "".
+// useWorkspace makes the go command use t's version of the given go.work file, or no workspace if file is "".
 //
-// The go command gets a copy in a temporary directory, because it writes go.work.sum beside go.work. The copy
-// leaves out the modules that this side lacks, since a go.work that is not committed applies to both sides.
+// The go command gets a copy in a temporary directory, because it writes go.work.sum beside go.work. The copy leaves
+// out the modules that t lacks: an uncommitted go.work applies to the base too, and may use a module the change added.
 func (t *Tree) useWorkspace(file string) error {
 	t.workFile = file
 	switch {
@@ -36,7 +36,7 @@ func (t *Tree) useWorkspace(file string) error {
 		dir := moduleDir(file, use.Path)
 		setLastToken(use.Syntax, dir)
 		if replacement, replaced := t.Overlay[filepath.Join(dir, "go.mod")]; replaced && replacement == "" {
-			use.Syntax.Token = nil
+			use.Syntax.Token = nil // Cleanup removes a line without tokens
 		}
 	}
 	work.Syntax.Cleanup()
@@ -61,7 +61,7 @@ func (t *Tree) readWorkspace(file string) (*modfile.WorkFile, error) {
 	return modfile.ParseWork(file, text, nil)
 }
 
-// moduleDir returns the directory for a path that is written in a go.mod or go.work.
+// moduleDir returns the directory that path names, where path is written in the go.mod or go.work called file.
 func moduleDir(file, path string) string {
 	if filepath.IsAbs(path) {
 		return filepath.Clean(path)

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// maxCachedCopies bounds the cache. A copy takes tens of megabytes, and each upgrade of msgpath adds one.
+// maxCachedCopies is how many builds of [CountingCopy] the cache keeps. Each takes tens of megabytes, and each upgrade
+// of msgpath adds one.
 const maxCachedCopies = 4
 
 // CountingCopy returns the path of a copy of the running msgpath that is built with counters enabled. The first
@@ -23,7 +24,7 @@ func CountingCopy(ctx context.Context, log io.Writer) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find the cache directory: %w", err)
 	}
-	key, err := fingerprint()
+	key, err := executableHash()
 	if err != nil {
 		return "", err
 	}
@@ -40,8 +41,8 @@ func CountingCopy(ctx context.Context, log io.Writer) (string, error) {
 	})
 }
 
-// fingerprint identifies the running binary by content, since not every build has a version.
-func fingerprint() (string, error) {
+// executableHash returns a hash of the running binary. It is the cache key, since not every build has a version.
+func executableHash() (string, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return "", err
@@ -56,11 +57,11 @@ func fingerprint() (string, error) {
 
 // cachedProgram returns the path of the program stored under key, and builds the program if it is missing. The program
 // is renamed into place, so an interrupted or concurrent build never leaves a partial one.
-func cachedProgram(cache, key string, build func(output string) error) (string, error) {
-	dir := filepath.Join(cache, key)
+func cachedProgram(cacheDir, key string, build func(output string) error) (string, error) {
+	dir := filepath.Join(cacheDir, key)
 	program := filepath.Join(dir, "msgpath"+exeSuffix)
 	if _, err := os.Stat(program); err == nil {
-		_ = os.Chtimes(dir, time.Time{}, time.Now()) // records the use for evict; fails if the cache is read-only
+		_ = os.Chtimes(dir, time.Time{}, time.Now()) // marks dir as used, for evict; fails in a read-only cache
 		return program, nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -74,13 +75,13 @@ func cachedProgram(cache, key string, build func(output string) error) (string, 
 	if err := os.Rename(partial, program); err != nil {
 		return "", err
 	}
-	evict(cache)
+	evict(cacheDir)
 	return program, nil
 }
 
 // evict removes all but the maxCachedCopies most recently used copies. It ignores errors, which only cost disk space.
-func evict(cache string) {
-	entries, _ := os.ReadDir(cache)
+func evict(cacheDir string) {
+	entries, _ := os.ReadDir(cacheDir)
 	lastUsed := make(map[string]time.Time)
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil {
@@ -91,6 +92,6 @@ func evict(cache string) {
 		return lastUsed[b].Compare(lastUsed[a])
 	})
 	for _, key := range newestFirst[min(maxCachedCopies, len(lastUsed)):] {
-		_ = os.RemoveAll(filepath.Join(cache, key))
+		_ = os.RemoveAll(filepath.Join(cacheDir, key))
 	}
 }

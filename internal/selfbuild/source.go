@@ -22,14 +22,14 @@ import (
 
 const modulePath = "github.com/msgpath/msgpath"
 
-// Source is a checkout of msgpath or a version of the module.
+// A Source is the source code of msgpath: either a checkout or a version of the module.
 type Source struct {
 	Dir string // the checkout; "" for a module version
 
 	version           string
 	isFromModuleCache bool                 // the running binary was built from the module cache
 	modulesWithSums   []*debug.Module      // modules whose checksums the running binary records
-	buildSettings     []debug.BuildSetting // the running binary's
+	buildSettings     []debug.BuildSetting // the settings that the running binary was built with
 }
 
 // Own returns the source that the running binary was built from.
@@ -50,8 +50,9 @@ func Own() (Source, error) {
 	return locate(info, filepath.Join(filepath.Dir(file), "..", ".."), stat.ModTime())
 }
 
-// locate finds the source of a binary that was compiled in dir at the time built. With -trimpath, dir is relative.
-func locate(info *debug.BuildInfo, dir string, built time.Time) (Source, error) {
+// locate finds the source of a binary that was compiled in dir at builtAt. If the binary was built with -trimpath, dir
+// is a relative path, and the checkout cannot be found.
+func locate(info *debug.BuildInfo, dir string, builtAt time.Time) (Source, error) {
 	s := Source{buildSettings: info.Settings}
 	for _, m := range append([]*debug.Module{&info.Main}, info.Deps...) {
 		if m.Sum != "" {
@@ -65,7 +66,7 @@ func locate(info *debug.BuildInfo, dir string, built time.Time) (Source, error) 
 	if s.isFromModuleCache {
 		return s, nil
 	}
-	switch err := checkUnchanged(dir, built); {
+	switch err := checkUnchanged(dir, builtAt); {
 	case err == nil:
 		s.Dir = dir
 	case s.version == "":
@@ -80,8 +81,9 @@ func IsCheckout(dir string) bool {
 	return err == nil && modfile.ModulePath(text) == modulePath
 }
 
-// checkUnchanged returns an error unless dir is a checkout whose Go source is no newer than built.
-func checkUnchanged(dir string, built time.Time) error {
+// checkUnchanged returns an error unless dir is a checkout whose go.mod and non-test Go files have not changed
+// since builtAt.
+func checkUnchanged(dir string, builtAt time.Time) error {
 	if !filepath.IsAbs(dir) || !IsCheckout(dir) {
 		return errors.New("its checkout cannot be found")
 	}
@@ -95,7 +97,7 @@ func checkUnchanged(dir string, built time.Time) error {
 			return nil
 		}
 		stat, err := entry.Info()
-		if err == nil && stat.ModTime().After(built) {
+		if err == nil && stat.ModTime().After(builtAt) {
 			err = fmt.Errorf("%s has changed since it was built", filepath.Join(dir, name))
 		}
 		return err
@@ -105,7 +107,7 @@ func checkUnchanged(dir string, built time.Time) error {
 // String returns the checkout's directory, or module@version.
 func (s Source) String() string { return cmp.Or(s.Dir, modulePath+"@"+s.version) }
 
-// Revision returns the abbreviated commit or the release of the source, or "" if it is unknown.
+// Revision returns the abbreviated commit hash or the release version of the source, or "" if it is unknown.
 func (s Source) Revision(ctx context.Context) string {
 	if s.Dir == "" {
 		commit, _ := module.PseudoVersionRev(s.version) // a release version names no commit

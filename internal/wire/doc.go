@@ -5,8 +5,8 @@
 // for writing, because it leaves out empty fields that nwaku requires.
 //
 // A stream carries one request and one response. [Serve] is the server's side and [Exchange] the
-// client's. A [Limiter] bounds the rate of each peer's requests. The confirmation protocol has
-// frames of its own, and uses only [Limiter] and [Streams].
+// client's. A [Limiter] bounds the rate of each peer's requests. msgpath's own confirmation protocol
+// (node/internal/confirm) has a different frame format, and uses only [Limiter] and [Streams].
 //
 // # Limits
 //

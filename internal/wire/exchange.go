@@ -38,7 +38,7 @@ func Exchange(ctx context.Context, h host.Host, p peer.ID, id protocol.ID, reque
 func exchange(st network.Stream, request []byte, limit int) ([]byte, error) {
 	sendErr := WriteFrame(st, request)
 	sendErr = errors.Join(sendErr, st.CloseWrite())
-	// A server that refuses a request without reading it may fail the write and still answer.
+	// Read even if sending failed. A server that refuses a request without reading it may still have answered.
 	response, err := ReadFrame(bufio.NewReader(st), limit)
 	switch {
 	case err == nil:

@@ -16,8 +16,8 @@ type Field struct {
 	Bytes  []byte // the value, if Type is BytesType: a slice of the scanned bytes without spare capacity
 }
 
-// IsBytes reports whether f is the length-delimited field n. As in protobuf, a known number
-// with another type is an unknown field.
+// IsBytes reports whether f has the number n and is length-delimited. As in protobuf, a field that has a known number
+// but the wrong type counts as unknown.
 func (f Field) IsBytes(n protowire.Number) bool {
 	return f.Number == n && f.Type == protowire.BytesType
 }

@@ -17,8 +17,8 @@ const (
 	DefaultBurst = 500
 )
 
-// maxLimiterPeers is how many peers a Limiter remembers, which takes about 1 MB. The number exceeds a node's default
-// number of connections.
+// maxLimiterPeers is how many peers a Limiter remembers. Their buckets take about 1 MB. The number is above a node's
+// default limit on connections.
 const maxLimiterPeers = 4096
 
 // A Limiter has a token bucket for each peer. When it has too many peers, it forgets the one that has been

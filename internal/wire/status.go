@@ -10,7 +10,7 @@ import (
 // UnknownID is the request id in the response to a request that was not read or does not decode.
 const UnknownID = "N/A"
 
-// Fields that the responses of store, light push 3.0.0 and filter have in common.
+// Protobuf field numbers of the fields of [Status].
 const (
 	FieldRequestID = 1
 	fieldCode      = 10
@@ -44,8 +44,8 @@ func (s *Status) Take(f Field) (err error) {
 	return err
 }
 
-// CheckID returns an error if the id in a response (got) does not match the id of the request (sent).
-// It accepts UnknownID and an empty id, with which a server may answer.
+// CheckID returns an error if the id in a response (got) does not match the id of the request (sent). It also accepts
+// UnknownID and an empty id, because a server may answer with either.
 func CheckID(got, sent string) error {
 	if got != sent && got != UnknownID && got != "" {
 		return fmt.Errorf("answer is to request %.64q, not to %q", got, sent)

@@ -13,9 +13,9 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// Of writes a base and a working tree from one txtar archive and compares them. A line that begins with "-" is only
-// in the base, and one with "+" only in the working tree. Unless the archive has a go.mod, its module is
-// example.org/shapes. o.Dir is ignored.
+// Of writes a working tree and its base (the tree before the change) from one txtar archive, and compares them. As in
+// a diff, a line that begins with "-" is only in the base, and one with "+" only in the working tree. Unless the
+// archive has a go.mod, the module is example.org/shapes. o.Dir is ignored.
 func Of(t testing.TB, archive string, o gotree.Options) *change.Change {
 	t.Helper()
 	var err error
