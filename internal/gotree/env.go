@@ -38,7 +38,8 @@ func readEnv(ctx context.Context, dir string) (env Env, err error) {
 	delete(env, "GOGCCFLAGS") // names a new temporary directory each time
 	// With -mod=mod the go command would edit go.mod.
 	env["GOFLAGS"] = nonVendorModFlag.ReplaceAllString(env["GOFLAGS"], "-mod=readonly")
-	env["GOFLAGS"] = strings.Join(slices.DeleteFunc(flagWord.FindAllString(env["GOFLAGS"], -1), droppedFlag.MatchString), " ")
+	flags := flagWord.FindAllString(env["GOFLAGS"], -1)
+	env["GOFLAGS"] = strings.Join(slices.DeleteFunc(flags, droppedFlag.MatchString), " ")
 	if env["GOWORK"] == "off" {
 		env["GOWORK"] = ""
 	}

@@ -62,7 +62,8 @@ func (t *Tree) addPackages(entries []*listEntry) {
 				imports[i] = withoutVariant(path)
 			}
 		}
-		switch tested := t.Packages[strings.TrimSuffix(entry.ImportPath, ".test")]; {
+		tested := t.Packages[strings.TrimSuffix(entry.ImportPath, ".test")]
+		switch {
 		case entry.ForTest != "":
 			variants = append(variants, entry)
 		case tested != nil && entry.Name == "main" && tested.Dir == entry.Dir:

@@ -58,7 +58,8 @@ func locate(info *debug.BuildInfo, dir string, builtAt time.Time) (Source, error
 		if m.Sum != "" {
 			s.modulesWithSums = append(s.modulesWithSums, m)
 		}
-		if m.Path == modulePath && m.Replace == nil && semver.IsValid(m.Version) && semver.Build(m.Version) == "" { // not +dirty
+		hasCleanVersion := semver.IsValid(m.Version) && semver.Build(m.Version) == "" // not +dirty
+		if m.Path == modulePath && m.Replace == nil && hasCleanVersion {
 			s.version = m.Version
 			s.isFromModuleCache = m.Sum != ""
 		}

@@ -25,7 +25,8 @@ func Exchange(ctx context.Context, h host.Host, p peer.ID, id protocol.ID, reque
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoStream, lifecycle.WithContextError(ctx, err))
 	}
-	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
+	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
+	defer stop()
 	response, err := exchange(st, request, limit)
 	if err != nil {
 		_ = st.Reset()

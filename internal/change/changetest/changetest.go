@@ -81,7 +81,8 @@ func Marks(t testing.TB, c *change.Change, mark string) map[string]string {
 			name, _ = gotree.Relative(c.Head.Dir, name)
 			for i, line := range strings.Split(string(text), "\n") {
 				if _, rest, ok := strings.Cut(line, " // "+mark); ok {
-					marks[fmt.Sprint(filepath.ToSlash(name), ":", i+1)], _, _ = strings.Cut(rest, " // ")
+					position := fmt.Sprint(filepath.ToSlash(name), ":", i+1)
+					marks[position], _, _ = strings.Cut(rest, " // ")
 				}
 			}
 		}
