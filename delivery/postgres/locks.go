@@ -16,9 +16,10 @@ import (
 // The transaction has locked or deleted the messages' rows, so the query finds its id in their xmax. The process id
 // that the handler's connection reports cannot be used, because it is wrong behind a pooler.
 //
-// The answer is false while a statement of the transaction runs or waits for a lock, because the others are then
-// waiting for the server and not for the handler's Go code. The answer is also false if the last statement was less
-// than $3 ago. That spares a handler which has waited long for a contended row, and will hold it only briefly.
+// The answer is false while the server works on a statement of the transaction or makes it wait for a lock, because the
+// others are then not waiting for the handler's Go code. A statement that waits for the client, as when the handler has
+// not read its rows, does not count as work. The answer is also false if the last statement was less than $3 ago. That
+// spares a handler which has waited long for a contended row, and will hold it only briefly.
 const blocksOthersSQL = `SELECT EXISTS (SELECT FROM delivery_work w
 	JOIN pg_catalog.pg_locks holder ON holder.transactionid = w.xmax AND holder.granted
 	JOIN pg_catalog.pg_locks waiter ON NOT waiter.granted

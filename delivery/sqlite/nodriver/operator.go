@@ -16,9 +16,9 @@ const (
 	queueSQL = `INSERT INTO delivery_queues (consumer, outgoing, since) VALUES (?, ?, ` + now + `)
 		ON CONFLICT DO UPDATE SET since = since RETURNING id, since`
 
-	// Each subquery of statusSQL begins with the condition of a partial index, so that SQLite can use the index.
-	// Messages that were never attempted are counted from the indexes alone. A first attempt that is still running
-	// does not count as a retry.
+	// In statusSQL, each subquery on delivery_work begins with the condition of a partial index, so that SQLite can use
+	// the index. Messages that were never attempted are counted from the indexes alone. A first attempt that is still
+	// running does not count as a retry.
 	statusSQL = `SELECT id, consumer, outgoing, since, due + later, retries + retrying, dead,
 			ifnull(` + now + ` - (SELECT at FROM delivery_messages m WHERE m.id = oldest), 0)
 		FROM (SELECT *,
@@ -64,9 +64,9 @@ const (
 
 	discardSQL = `DELETE FROM delivery_work WHERE queue = ? AND state = 3 AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 
-	// countCompletedSQL counts messages by their receipts that are not reserved. An adopted message, one that got its
-	// key from a later copy (see adopt), has two of those. It also has a marker row, recognisable by an identity of
-	// 8 bytes. Subtracting the markers makes each message count once.
+	// countCompletedSQL counts messages by their receipts that are not reserved. A message that a later copy has
+	// adopted (see delivery.Entry.ChosenKey) has two of those: its own and the copy's. It also has a marker row,
+	// recognisable by an identity of 8 bytes. Subtracting the markers makes each message count once.
 	countCompletedSQL = `SELECT count(*) FILTER (WHERE NOT reserved) - count(*) FILTER (WHERE length(identity) = 8),
 		(SELECT count(*) FROM delivery_completed WHERE queue = ?1) FROM delivery_receipts r
 		WHERE queue = ?1 AND NOT EXISTS (SELECT 1 FROM delivery_work w WHERE w.id = r.id)`

@@ -109,7 +109,7 @@ func (d *Database) findFirstCopy(
 	return own.Receipt, adoptable, err
 }
 
-// adopt gives e's chosen key to the first message in adoptable that no other key has adopted, and returns that
+// adopt lets e adopt the first message in adoptable that no other chosen key has adopted, and returns that
 // message's receipt. If there is none, the receipt's ID is 0. The adoption is recorded by a marker: a reserved receipt
 // whose identity is the message's id. That identity has 8 bytes, so it cannot collide with the identity of a message.
 func (d *Database) adopt(

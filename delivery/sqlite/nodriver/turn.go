@@ -22,7 +22,7 @@ const (
 	// maxAcceptBurstDuration replaces maxBurstDuration for Accept, while no connection of the pool is in use.
 	maxAcceptBurstDuration = 3 * time.Second
 
-	// maxPauses limits how often a pause is repeated because the application has written during it. The limit leaves
+	// maxPauses is how many pauses may follow each other while the application writes during each. The limit leaves
 	// about a third of the time to this package's transactions.
 	maxPauses = 4
 
