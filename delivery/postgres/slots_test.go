@@ -42,7 +42,7 @@ func startHandlers(t *testing.T, s *handlerSlots, db *sql.DB, n int) (started in
 	for ; started < n && s.acquire(ctx, perpool.SQL{DB: db, MayBeStacked: true}, 4) == nil; started++ {
 		conn, err := db.Conn(ctx)
 		if err != nil {
-			t.Fatalf("a seat without a connection: %v", err)
+			t.Fatalf("a slot without a connection: %v", err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
 		s.connected.Add(1)
@@ -57,7 +57,7 @@ func openBelow(t *testing.T, below poolBelow) *sql.DB {
 	return db
 }
 
-func TestSeats(t *testing.T) {
+func TestSlots(t *testing.T) {
 	for name, c := range map[string]struct{ below, bound, handlers, want int }{
 		"one connection":             {below: 1, handlers: 4, want: 1},
 		"defaults of both libraries": {below: 4, handlers: 4, want: 3},
@@ -79,7 +79,7 @@ func TestSeats(t *testing.T) {
 }
 
 // Connections that the application had during the first count are found by the next.
-func TestSeatsAreCountedAgain(t *testing.T) {
+func TestSlotsAreCountedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		below := make(poolBelow, 5)
 		s, db := newHandlerSlots(), openBelow(t, below)
@@ -93,7 +93,7 @@ func TestSeatsAreCountedAgain(t *testing.T) {
 		early := startHandlers(t, s, db, 3)
 		time.Sleep(firstRecountDelay)
 		if later := startHandlers(t, s, db, 4); first != 1 || early != 0 || later != 3 {
-			t.Errorf("seated %d handlers, then %d, and %d after the pause; want 1, 0 and 3", first, early, later)
+			t.Errorf("%d handlers got a slot, then %d, and %d after the pause; want 1, 0 and 3", first, early, later)
 		}
 	})
 }
