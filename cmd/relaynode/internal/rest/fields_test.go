@@ -23,7 +23,7 @@ func TestJSONCarriesEveryField(t *testing.T) {
 		if err := request.read(answer); err != nil {
 			t.Errorf("%v: add the field %s to Message.read in message.go", err, f.Name())
 		} else if got := s.toProtoMessage(&request); !proto.Equal(got, want) {
-			t.Errorf("%s gives %v: add the field %s to Message, answerMessage and wireMessage in message.go, "+
+			t.Errorf("%s gives %v: add the field %s to Message, toJSONMessage and toProtoMessage in message.go, "+
 				"or omit it in this test", answer, got, f.Name())
 		}
 		for _, schema := range []string{"Message", "NewMessage"} {
