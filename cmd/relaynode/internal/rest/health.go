@@ -53,9 +53,9 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	default:
 		var problem string
 		h.Node = healthReady
-		if s.node.Readiness() != nil {
+		if err := s.node.Readiness(); err != nil {
 			h.Node = healthNotReady
-			problem = fmt.Sprint(s.node.Readiness())
+			problem = err.Error()
 		}
 		h.Connection = s.connectionStatus()
 		h.Protocols = s.protocolsHealth(problem)
