@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// maxCommentBytes limits the size of a [Comment]. GitHub refuses more than 65,536 characters, and a
-// workflow may add some of its own.
+// maxCommentBytes limits the size of a [Comment]. GitHub refuses a comment of more than 65,536 characters, and the CI
+// workflow that posts the comment may add text to it.
 const maxCommentBytes = 60_000
 
 // Comment returns Markdown that fits into a comment on a pull request: the findings, and then the tables in a
@@ -34,7 +34,7 @@ func truncateLines(text string, maxBytes int) string {
 	return fmt.Sprintf("%s\n%d more lines are left out. `--format json` has them all.\n", text[:end], strings.Count(text[end:], "\n"))
 }
 
-// Last returns items with the dispensable ones moved to the end, where [Comment] cuts lines off first.
+// Last returns items with the dispensable ones moved to the end, so that [Comment] cuts them off first.
 func Last[T any](items []T, dispensable func(T) bool) []T {
 	var first, last []T
 	for _, item := range items {

@@ -2,13 +2,13 @@ package caller
 
 import "context"
 
-// A Kind says from where the relay is called: from which kind of stage, if any.
+// A Kind says who is calling the relay: which kind of relay.Stage, or no stage at all.
 type Kind uint8
 
 const (
-	Outside     Kind = iota // not a stage
-	Handler                 // a stage that a topic's handler runs
-	Store                   // a stage that Relay.Stored runs, while the handler may be waiting for the store
+	Outside     Kind = iota // the caller is not a stage
+	Handler                 // a stage run by a topic's handler, the goroutine that processes the topic's messages
+	Store                   // a stage run by Relay.Stored; the topic's handler may be waiting for the store meanwhile
 	Application             // a stage of relay.Options.Application
 )
 
@@ -23,5 +23,5 @@ func Of(ctx context.Context) Kind {
 	return k
 }
 
-// BlocksHandler reports whether a topic's handler may be waiting for the caller.
+// BlocksHandler reports whether a topic's handler may be waiting for a caller of kind k to return.
 func (k Kind) BlocksHandler() bool { return k == Handler || k == Store }

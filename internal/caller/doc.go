@@ -1,3 +1,4 @@
-// Package caller marks a context with the part of a relay that is running a stage (see relay.Stage). The relay needs
-// to know this when a stage publishes, because the stage must not wait for room in a queue that it drains itself.
+// Package caller records in a context which part of a relay is running a stage, a callback that consumes messages (see
+// relay.Stage). The relay needs to know this when a stage calls Publish: if Publish waited for room in the queue that
+// feeds this same stage, it would deadlock.
 package caller

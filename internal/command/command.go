@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-const killDelay = 10 * time.Second // between the interrupt and the kill
+const killDelay = 10 * time.Second // how long a program has to exit after the interrupt, before it is killed
 
 // An Error is the failure of a program.
 type Error struct {
@@ -36,7 +36,7 @@ func Output(ctx context.Context, dir string, env []string, args ...string) ([]by
 	return out.Bytes(), err
 }
 
-// Run is [Output] for a caller that reads the standard output while the program runs.
+// Run is like [Output], but writes the standard output to stdout while the program runs.
 func Run(ctx context.Context, stdout io.Writer, dir string, env []string, args ...string) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = dir

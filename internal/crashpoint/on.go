@@ -15,13 +15,13 @@ import (
 const Enabled = true
 
 var (
-	target       = targetFromEnv()
-	targetPasses atomic.Int64 // calls of Pass with target.name so far
+	target      = targetFromEnv()
+	targetCalls atomic.Int64 // calls of Pass with target.name so far
 )
 
 type point struct {
-	name string
-	pass int64 // which call of Pass with this name kills the process, counted from 1
+	name      string
+	fatalCall int64 // which call of Pass with this name kills the process, counted from 1
 }
 
 // targetFromEnv returns the point that Variable names, or the zero point if the variable is not set.
@@ -31,16 +31,17 @@ func targetFromEnv() point {
 		return point{}
 	}
 	name, count, _ := strings.Cut(value, ":")
-	pass, err := strconv.ParseInt(count, 10, 64)
-	if name == "" || err != nil || pass < 1 {
+	fatalCall, err := strconv.ParseInt(count, 10, 64)
+	if name == "" || err != nil || fatalCall < 1 {
 		panic(fmt.Sprintf("%s=%q: want POINT:PASS, as delivery.published:1", Variable, value))
 	}
-	return point{name: name, pass: pass}
+	return point{name: name, fatalCall: fatalCall}
 }
 
-// Pass counts one pass through the named point. It kills the process if [Variable] names this point and this pass.
+// Pass counts that the program has reached the named point. It kills the process if [Variable] names this point and
+// the count has reached the number given there.
 func Pass(name string) {
-	if name != target.name || targetPasses.Add(1) != target.pass {
+	if name != target.name || targetCalls.Add(1) != target.fatalCall {
 		return
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)

@@ -8,8 +8,8 @@ import (
 )
 
 // WithContextError returns err, the error of a call that was given ctx. If ctx has ended, the result also wraps
-// ctx.Err(). Streams and drivers report a cancellation with errors of their own, and context.Cause need not wrap
-// ctx.Err() either.
+// ctx.Err(), so that errors.Is finds it. err itself may not wrap ctx.Err(): libp2p streams and database drivers report
+// a cancellation with errors of their own, and context.Cause can return any error.
 func WithContextError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil

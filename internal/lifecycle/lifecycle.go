@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// ErrStarted is the error of a second Run, and of a Run after Close.
+// ErrStarted is returned if a component's Run method is called a second time, or after Close.
 var ErrStarted = errors.New("has run or was closed before")
 
 // State is the phase of a component's life.
@@ -17,7 +17,7 @@ const (
 	Starting              // Run was called
 	Running               // Run has called SetReady
 	Stopping              // Run's context has ended
-	Stopped               // Run has returned, or Close was called before it
+	Stopped               // Run has returned, or Close was called before Run
 )
 
 // Life tracks the Run and Close methods of a component that runs once. It is safe for concurrent use.
@@ -26,7 +26,7 @@ type Life struct {
 	done  chan struct{} // closed when the component has stopped
 
 	mu      sync.Mutex
-	started bool            // Start was called, or Stop before it
+	started bool            // Start or Stop was called
 	ctx     context.Context // the context that Start returned; nil before Start
 	cancel  context.CancelFunc
 }
@@ -47,7 +47,7 @@ func (l *Life) Start(ctx context.Context) (running context.Context, end func(), 
 	return l.ctx, func() { l.cancel(); close(l.done) }, nil
 }
 
-// SetReady closes Ready's channel. Run calls it once at most.
+// SetReady closes the channel that Ready returns. Run must not call it more than once.
 func (l *Life) SetReady() { close(l.ready) }
 
 // Ready returns a channel that SetReady closes. The channel stays open if Run fails before it calls SetReady.

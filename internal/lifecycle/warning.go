@@ -12,7 +12,7 @@ type Warning struct {
 
 	mu         sync.Mutex
 	unlogged   int       // occurrences since the last line in the log
-	lastLogged time.Time // when a line was last due
+	lastLogged time.Time // when Due or DueAfter last told the caller to log
 }
 
 // Due counts one occurrence of the event. If it is time to log a line, Due returns the number of occurrences since the

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// A Field is the name of an option, such as "Waku.Shards". Where the text of an error mentions another option, pass
-// that option to [Errorf] as a Field, so that [Error.Problem] can replace the name.
+// A Field is the name of an option, such as "Waku.Shards". If an error's text mentions a second option, pass that
+// option's name in the args of [Errorf] as a Field, so that [Error.Problem] can replace it, for example by a flag.
 type Field string
 
-// At returns the Field for one element of a list.
+// At returns the Field for element i of an option that is a list, such as "Waku.Shards[2]".
 func At(list Field, i int) Field { return Field(fmt.Sprintf("%s[%d]", list, i)) }
 
 // An Error says what is wrong with one option.
@@ -24,7 +24,7 @@ type Error struct {
 	err    error
 }
 
-// Errorf returns an *Error with the text "scope: field problem". format is as for fmt.Errorf.
+// Errorf returns an *Error with the text "scope: field problem", where problem is fmt.Errorf(format, args...).
 func Errorf(scope string, field Field, format string, args ...any) error {
 	name, _, _ := strings.Cut(string(field), "[")
 	err := fmt.Errorf("%s: %s %w", scope, field, fmt.Errorf(format, args...))
@@ -53,7 +53,7 @@ func (e *Error) Problem(names map[Field]string) string {
 	return fmt.Errorf(e.format, args...).Error()
 }
 
-// All returns each *Error that err is, wraps or joins, in order.
+// All returns every *Error in err's tree of wrapped and joined errors, in order.
 func All(err error) (all []*Error) {
 	switch err := err.(type) {
 	case *Error:

@@ -14,7 +14,7 @@ import (
 // debianInitdbGlob matches the initdb program of each PostgreSQL version that Debian has installed.
 const debianInitdbGlob = "/usr/lib/postgresql/*/bin/initdb"
 
-// Find returns the folder with the programs of the newest installed server.
+// Find returns the folder that holds the binaries of the newest installed version of PostgreSQL.
 func Find() (string, error) {
 	if runtime.GOOS == "windows" {
 		return "", errors.New("a private PostgreSQL server is not supported on Windows: choose another --database, or use WSL")
@@ -60,6 +60,6 @@ func serverAccount() (*account, error) {
 	return nil, errors.New("PostgreSQL refuses to run as root, and there is no user postgres or nobody")
 }
 
-// limitCPUs restricts the process pid to n of the processors that this process may use, or to all of them if
-// there are fewer. Only Linux implements it.
+// limitCPUs restricts the process with the given pid to n of the processors that the current process may use, or to
+// all of them if there are fewer. Only Linux implements it.
 var limitCPUs = func(pid, n int) error { return errors.ErrUnsupported }

@@ -7,9 +7,9 @@ import (
 )
 
 func init() {
-	unixAttributes := attributes
-	attributes = func(owner *account) *syscall.SysProcAttr {
-		a := unixAttributes(owner)
+	unixSysProcAttr := sysProcAttr
+	sysProcAttr = func(owner *account) *syscall.SysProcAttr {
+		a := unixSysProcAttr(owner)
 		// The server gets this signal when the thread that started it ends, which happens when this process ends.
 		a.Pdeathsig = syscall.SIGQUIT
 		return a

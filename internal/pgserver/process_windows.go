@@ -2,5 +2,5 @@ package pgserver
 
 import "syscall"
 
-// attributes is never reached: [Find] refuses to run on Windows.
-func attributes(*account) *syscall.SysProcAttr { return nil }
+// sysProcAttr is never called, because [Find] returns an error on Windows.
+func sysProcAttr(*account) *syscall.SysProcAttr { return nil }

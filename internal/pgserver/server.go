@@ -24,12 +24,12 @@ import (
 // Options say how a server runs. The zero value holds the defaults.
 type Options struct {
 	Sync   bool   // whether the server fsyncs
-	Folder string // where the server's own folder is made; "": the directory for temporary files
+	Folder string // the parent of the server's own folder; "": the directory for temporary files
 	CPUs   int    // processors that the server may use, on Linux; 0: all
 	Port   int    // TCP port on 127.0.0.1 that the server listens on, in addition to its socket; 0: none
 
-	// Template is a folder in which the first server saves the output of initdb. Later servers copy it, which takes a
-	// fraction of the time of initdb. All these servers have the same password. "": no template.
+	// Template is a folder that caches the output of initdb. The first server creates it, and later servers copy it,
+	// which is much faster than initdb. All servers with one template have the same password. "": no template.
 	Template string
 }
 
@@ -55,7 +55,7 @@ type Server struct {
 	password  string
 
 	process *os.Process
-	ended   chan struct{} // closed when the server's main process and all its children have exited
+	exited  chan struct{} // closed when the server's main process and all its children have exited
 }
 
 // Launch starts a new server in a new folder and returns when the server accepts connections.
@@ -133,7 +133,7 @@ func (s *Server) Command(ctx context.Context, path string, args ...string) *exec
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH"), "TZ=UTC"}
-	cmd.SysProcAttr = attributes(s.owner)
+	cmd.SysProcAttr = sysProcAttr(s.owner)
 	// Ctrl-C must reach only this process, which then stops the server.
 	procgroup.Isolate(cmd)
 	cmd.Cancel = func() error { return procgroup.Signal(cmd.Process, syscall.SIGKILL) } // also kills cmd's children
@@ -147,37 +147,37 @@ func (s *Server) Start(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
-	sync := "off"
+	fsync := "off"
 	if s.options.Sync {
-		sync = "on"
+		fsync = "on"
 	}
 	args := []string{
 		"-D", s.Data(), "-k", s.socketDir,
-		"-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100",
+		"-c", "listen_addresses=", "-c", "fsync=" + fsync, "-c", "max_connections=100",
 	}
 	if s.options.Port != 0 {
 		args = append(args, "-h", "127.0.0.1", "-p", strconv.Itoa(s.options.Port))
 	}
-	process := s.postgresCommand(context.WithoutCancel(ctx), "postgres", args...)
-	process.Stdout, process.Stderr = log, log
+	cmd := s.postgresCommand(context.WithoutCancel(ctx), "postgres", args...)
+	cmd.Stdout, cmd.Stderr = log, log
 	// All of the server's processes inherit pipeWriter, so pipeReader reaches EOF when the last of them has exited.
 	pipeReader, pipeWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	process.ExtraFiles = []*os.File{pipeWriter}
-	err = process.Start()
+	cmd.ExtraFiles = []*os.File{pipeWriter}
+	err = cmd.Start()
 	_ = pipeWriter.Close() // nothing was written
 	if err != nil {
 		return errors.Join(err, pipeReader.Close())
 	}
-	ended := make(chan struct{})
-	s.process, s.ended = process.Process, ended
+	exited := make(chan struct{})
+	s.process, s.exited = cmd.Process, exited
 	go func() {
-		_ = process.Wait() // the log says how it ended
+		_ = cmd.Wait() // the log says how it ended
 		_, _ = io.Copy(io.Discard, pipeReader)
 		_ = pipeReader.Close()
-		close(ended)
+		close(exited)
 	}()
 	if s.options.CPUs > 0 { // the server's later child processes inherit the limit
 		if err := limitCPUs(s.process.Pid, s.options.CPUs); err != nil {
@@ -200,7 +200,7 @@ func (s *Server) Start(ctx context.Context) error {
 		}
 		select {
 		case <-poll.C:
-		case <-s.ended:
+		case <-s.exited:
 			return fmt.Errorf("server ended:\n%s", s.logTail())
 		case <-ctx.Done():
 			return fmt.Errorf("wait for server: %w: %w\n%s", ctx.Err(), err, s.logTail())
@@ -214,7 +214,7 @@ func (s *Server) logTail() []byte {
 	return bytes.TrimSpace(text[max(0, len(text)-2000):])
 }
 
-// URL returns the URL of the server's first database, with the password.
+// URL returns the URL of the default database "postgres". The URL includes the password.
 func (s *Server) URL() string { return s.url("postgres") }
 
 func (s *Server) url(database string) string {
@@ -259,7 +259,7 @@ func (s *Server) WriteFile(name, text string) error {
 	return s.chown(name)
 }
 
-// chown gives a file to the server's user.
+// chown makes the server's user the owner of a file.
 func (s *Server) chown(name string) error {
 	if s.owner == nil {
 		return nil
@@ -269,15 +269,15 @@ func (s *Server) chown(name string) error {
 
 // End sends sig to the server's main process, and returns when all of the server's processes have exited.
 func (s *Server) End(sig os.Signal) error {
-	if s.ended == nil {
+	if s.exited == nil {
 		return nil
 	}
 	if err := s.process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("pgserver: stop: %w", err)
 	}
 	select {
-	case <-s.ended:
-		s.ended = nil
+	case <-s.exited:
+		s.exited = nil
 		return nil
 	case <-time.After(startStopTimeout):
 		return fmt.Errorf("pgserver: stop: the server runs on after %v:\n%s", startStopTimeout, s.logTail())

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// templateEntries are the entries of a server's folder that a template holds: initdb's output and its password file.
+// templateEntries are the names in a server's folder that are copied to and from Options.Template.
 var templateEntries = []string{"data", passwordFile}
 
 // copyFromTemplate fills the server's folder from Options.Template. It returns false if there is no template yet.
@@ -40,7 +40,8 @@ func (s *Server) saveTemplate() error {
 	return nil
 }
 
-// copyCluster copies templateEntries between two folders. Only owner can read the copies; nil means the current user.
+// copyCluster copies templateEntries between two folders. The copies belong to owner, or to the current user if owner
+// is nil, and other users cannot read them.
 func copyCluster(to, from string, owner *account) error {
 	source := os.DirFS(from)
 	copyOne := func(name string, entry fs.DirEntry, err error) error {

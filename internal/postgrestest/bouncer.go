@@ -26,11 +26,11 @@ func findBouncer() (string, error) {
 	return "", errors.New("PgBouncer is not installed: no pgbouncer in PATH or /usr/sbin")
 }
 
-// A bouncer is a PgBouncer in transaction mode for all databases of a Server.
+// A bouncer is a running PgBouncer that pools connections, in transaction mode, to all databases of one server.
 type bouncer struct {
 	address string
 	kill    context.CancelFunc
-	ended   chan struct{}
+	exited  chan struct{}
 }
 
 // startBouncer starts a bouncer for s and returns when it listens on address. settings are additional lines for its
@@ -40,17 +40,17 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 	if err != nil {
 		return nil, err
 	}
-	config, err := configureBouncer(s, address.Port, settings)
+	configPath, err := configureBouncer(s, address.Port, settings)
 	if err != nil {
 		return nil, err
 	}
 
 	processCtx, kill := context.WithCancel(context.WithoutCancel(ctx))
-	b := &bouncer{address: address.String(), kill: kill, ended: make(chan struct{})}
-	process := s.Command(processCtx, program, config)
-	stderr, err := process.StderrPipe()
+	b := &bouncer{address: address.String(), kill: kill, exited: make(chan struct{})}
+	cmd := s.Command(processCtx, program, configPath)
+	stderr, err := cmd.StderrPipe()
 	if err == nil {
-		err = process.Start()
+		err = cmd.Start()
 	}
 	if err != nil {
 		kill()
@@ -59,7 +59,7 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 	var log strings.Builder // PgBouncer's output until it has started
 	up := make(chan struct{})
 	go func() {
-		defer close(b.ended)
+		defer close(b.exited)
 		lines := bufio.NewScanner(stderr)
 		for lines.Scan() {
 			fmt.Fprintln(&log, lines.Text())
@@ -70,7 +70,7 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 		}
 		for lines.Scan() { // keeps reading, because PgBouncer would block on a full pipe
 		}
-		_ = process.Wait() // PgBouncer was killed, or its log says why it exited
+		_ = cmd.Wait() // PgBouncer was killed, or its log says why it exited
 	}()
 
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -78,7 +78,7 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 	select {
 	case <-up:
 		return b, nil
-	case <-b.ended:
+	case <-b.exited:
 		err = errors.New("it ended")
 	case <-ctx.Done():
 		err = ctx.Err()
@@ -89,16 +89,16 @@ func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr,
 
 // configureBouncer writes a bouncer's files into the server's folder, and returns the path of the configuration file.
 func configureBouncer(s *pgserver.Server, port int, settings []string) (string, error) {
-	server, err := url.Parse(s.URL())
+	serverURL, err := url.Parse(s.URL())
 	if err != nil {
 		return "", errors.Unwrap(err) // the *url.Error would show the password
 	}
-	password, _ := server.User.Password()
-	config := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.ini", port))
-	users := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.users", port))
+	password, _ := serverURL.User.Password()
+	configPath := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.ini", port))
+	usersPath := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.users", port))
 	for name, text := range map[string]string{
-		users: fmt.Sprintf("%q %q\n", server.User.Username(), password),
-		config: fmt.Sprintf(`[databases]
+		usersPath: fmt.Sprintf("%q %q\n", serverURL.User.Username(), password),
+		configPath: fmt.Sprintf(`[databases]
 * = host=%s port=%s
 [pgbouncer]
 listen_addr = 127.0.0.1
@@ -108,13 +108,13 @@ auth_type = scram-sha-256
 auth_file = %s
 pool_mode = transaction
 %s
-`, server.Query().Get("host"), cmp.Or(server.Query().Get("port"), "5432"), port, users, strings.Join(settings, "\n")),
+`, serverURL.Query().Get("host"), cmp.Or(serverURL.Query().Get("port"), "5432"), port, usersPath, strings.Join(settings, "\n")),
 	} {
 		if err := s.WriteFile(name, text); err != nil {
 			return "", err
 		}
 	}
-	return config, nil
+	return configPath, nil
 }
 
 // URL converts directURL, the URL of a database on the server, to a URL that reaches the same database through b.
@@ -130,5 +130,5 @@ func (b *bouncer) URL(directURL string) (string, error) {
 // Close ends b and all its connections.
 func (b *bouncer) Close() {
 	b.kill()
-	<-b.ended
+	<-b.exited
 }

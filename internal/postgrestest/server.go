@@ -15,7 +15,7 @@ import (
 type Server struct{ *pgserver.Server }
 
 // launch starts a server. The script .ci/test sets MSGPATH_POSTGRES_FOLDER to a folder that holds all servers of one
-// test run and the template that they share.
+// test run. They share a template there, which saves running initdb for each (see Options.Template).
 func launch() (*pgserver.Server, error) {
 	o := Options{Folder: os.Getenv("MSGPATH_POSTGRES_FOLDER")}
 	if o.Folder != "" {

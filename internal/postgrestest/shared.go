@@ -21,8 +21,8 @@ var shared struct {
 	err    error
 }
 
-// Database returns the URL of an empty database on the test binary's server, which
-// [Main] stops.
+// Database returns the URL of a new, empty database on the shared server. The first call starts that server, and
+// [Main] stops it.
 func Database(t testing.TB) string {
 	t.Helper()
 	Require(t)
@@ -62,13 +62,13 @@ func skipOrFail(t testing.TB, err error) {
 // Runner is a *testing.M or a wrapper of it.
 type Runner interface{ Run() int }
 
-// Main returns a Runner that stops the shared server after the tests of m, before the caller
-// looks for leaked goroutines.
-func Main(m Runner) Runner { return stopper{m} }
+// Main returns a Runner that runs the tests of m and then stops the shared server. So the server is gone by the time
+// that TestMain checks for leaked goroutines.
+func Main(m Runner) Runner { return sharedServerStopper{m} }
 
-type stopper struct{ Runner }
+type sharedServerStopper struct{ Runner }
 
-func (s stopper) Run() int {
+func (s sharedServerStopper) Run() int {
 	code := s.Runner.Run()
 	shared.Lock()
 	defer shared.Unlock()

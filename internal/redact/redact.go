@@ -18,7 +18,7 @@ const mask = "xxxxx" // as in url.URL.Redacted
 var patterns = []*regexp.Regexp{
 	regexp.MustCompile(`(?s):/+([^:/]*:)(.+)@`),                                       // scheme://user:password@host
 	regexp.MustCompile(`(?s)^(?:--[\w-]+=)?([\w.@%-]+:)([^/\\].*)@`),                  // user:password@host
-	regexp.MustCompile(`://([^:/@\[]*:)(\d*[^\d/@?,][^/@]*)[^@]*$`),                   // the host was left out
+	regexp.MustCompile(`://([^:/@\[]*:)(\d*[^\d/@?,][^/@]*)[^@]*$`),                   // scheme://user:password only
 	regexp.MustCompile(`(?is)((?:password|pwd)\s*=\s*)('(?:\\.|[^'])*'?|"[^"]*"?)`),   // quoted keyword value
 	regexp.MustCompile(`(?is)((?:password|pwd)\s*=\s*)((?:\\.|.)+?)(?:\s+\w+\s*=|$)`), // keyword or URL parameter
 }
@@ -31,7 +31,7 @@ func findPasswords(arg string) (merged []span) {
 	var all []span
 	for _, pattern := range patterns {
 		for _, m := range pattern.FindAllStringSubmatchIndex(arg, -1) {
-			if arg[m[2]:m[3]] != "sqlite:" { // a file name may contain @
+			if arg[m[2]:m[3]] != "sqlite:" { // sqlite:a@b names a file, and has no password
 				all = append(all, span{m[2], m[4], m[5]})
 			}
 		}
@@ -61,11 +61,11 @@ func Args(args []string) []string {
 	return masked
 }
 
-// Text masks the passwords of args in text.
+// Text returns text with the passwords that occur in args masked.
 func Text(text string, args []string) string { return newReplacer(args).Replace(text) }
 
-// Writer masks the passwords of args in each write to w. Messages must be written whole, as
-// fmt and slog do.
+// Writer returns a writer that masks the passwords that occur in args, and writes the result to w. It misses a password
+// that is split over two writes, so each message must be written in one call, as fmt and slog do.
 func Writer(w io.Writer, args []string) io.Writer {
 	if !slices.ContainsFunc(args, HasPassword) {
 		return w
@@ -85,14 +85,14 @@ func (w writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// newReplacer returns a Replacer that masks the passwords in args. It matches a password together with its prefix,
-// because masking a password such as "postgres" wherever that word occurs would reveal it.
+// newReplacer returns a Replacer that masks the passwords in args. It matches a password together with its prefix, such
+// as "user:". If the password is "postgres", masking that word everywhere in the output would give the password away.
 func newReplacer(args []string) *strings.Replacer {
 	var pairs [][]string
-	add := func(prefix, secret string) {
+	addPairs := func(prefix, secret string) {
 		for _, form := range []string{prefix + secret, path.Clean(prefix + secret), strings.ToLower(prefix + secret)} {
-			quoted := quote(form)
-			for _, old := range []string{form, quoted, quote(quoted), quoteJSON(form), quoteJSON(quoted)} {
+			escaped := escapeGo(form)
+			for _, old := range []string{form, escaped, escapeGo(escaped), escapeJSON(form), escapeJSON(escaped)} {
 				pairs = append(pairs, []string{old, prefix + mask})
 			}
 		}
@@ -100,13 +100,13 @@ func newReplacer(args []string) *strings.Replacer {
 	for _, arg := range args {
 		for _, s := range findPasswords(arg) {
 			prefix, password := arg[s.prefixStart:s.start], arg[s.start:s.end]
-			add(prefix, password)
+			addPairs(prefix, password)
 			// A parser of lists, paths or addresses may split the password, and quote only one part in its error.
 			for i, part := range strings.FieldsFunc(password, func(c rune) bool { return strings.ContainsRune(",/@", c) }) {
 				if i == 0 {
-					add(prefix, part)
+					addPairs(prefix, part)
 				} else if len(part) >= 3 {
-					add("", part)
+					addPairs("", part)
 				}
 			}
 		}
@@ -115,12 +115,14 @@ func newReplacer(args []string) *strings.Replacer {
 	return strings.NewReplacer(slices.Concat(pairs...)...)
 }
 
-func quote(s string) string {
+// escapeGo returns s as it appears between the quotes of a Go string literal.
+func escapeGo(s string) string {
 	quoted := strconv.Quote(s)
 	return quoted[1 : len(quoted)-1]
 }
 
-func quoteJSON(s string) string {
+// escapeJSON returns s as it appears between the quotes of a JSON string.
+func escapeJSON(s string) string {
 	var quoted strings.Builder
 	out := json.NewEncoder(&quoted)
 	out.SetEscapeHTML(false) // as slog's JSON handler does

@@ -16,11 +16,10 @@ type conn struct {
 	local, remote net.Addr
 }
 
-// Pipe returns the two ends of a simulated connection. near has the address from, and far the address to. Bytes from
-// near travel over the line forth, and bytes from far over the line back.
-func Pipe(forth, back *Line, from, to net.Addr) (near, far net.Conn) {
-	out, in := newPipe(forth), newPipe(back)
-	return &conn{in: in, out: out, local: from, remote: to}, &conn{in: out, out: in, local: to, remote: from}
+// Pipe returns the two ends of a simulated connection, whose two directions use the given lines.
+func Pipe(nearToFar, farToNear *Line, nearAddr, farAddr net.Addr) (near, far net.Conn) {
+	out, in := newPipe(nearToFar), newPipe(farToNear)
+	return &conn{in: in, out: out, local: nearAddr, remote: farAddr}, &conn{in: out, out: in, local: farAddr, remote: nearAddr}
 }
 
 func (c *conn) LocalAddr() net.Addr         { return c.local }
@@ -71,7 +70,8 @@ type segment struct {
 	departure, arrival time.Time
 }
 
-// maxSegmentBytes is large enough for one TLS record. A reader cannot use a record until all of it has arrived.
+// maxSegmentBytes is large enough for one TLS record. Smaller segments would not let a reader proceed sooner, because
+// it cannot use a record until all of it has arrived.
 const maxSegmentBytes = 17 << 10
 
 func newPipe(l *Line) *pipe {
@@ -138,9 +138,9 @@ func (p *pipe) write(b []byte) (int, error) {
 		case hasPassed(p.writeDeadline):
 			return written, os.ErrDeadlineExceeded
 		case written == len(b), p.readerClosed:
-			// A write to a closed peer succeeds. This end notices the close when it reads, after the link's delay.
+			// A write to a closed peer succeeds. The writing side learns of the close from Read, after the link's delay.
 			return len(b), nil
-		case p.buffered >= p.line.Link().window():
+		case p.buffered >= p.line.Link().windowBytes():
 			p.wait(p.writeDeadline)
 		default:
 			s := segment{data: bytes.Clone(b[written:min(len(b), written+maxSegmentBytes)])}

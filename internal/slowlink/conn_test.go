@@ -22,9 +22,9 @@ func TestConn(t *testing.T) {
 
 		_ = near.SetWriteDeadline(time.Now().Add(3500 * time.Millisecond))
 		written, err := near.Write(make([]byte, 1<<20))
-		if written < link.window() || written >= link.window()+maxSegmentBytes ||
+		if written < link.windowBytes() || written >= link.windowBytes()+maxSegmentBytes ||
 			!errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("wrote %d bytes to a peer that does not read, want the window of %d: %v", written, link.window(), err)
+			t.Errorf("wrote %d bytes to a peer that does not read, want the window of %d: %v", written, link.windowBytes(), err)
 		}
 		_ = near.Close()
 		if data, err := io.ReadAll(far); len(data) != 3*maxSegmentBytes || err != nil {

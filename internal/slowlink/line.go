@@ -13,9 +13,9 @@ type Link struct {
 	BitsPerSecond int           // in each direction, shared by all connections between the two hosts; 0: no limit
 }
 
-// window returns how many unread bytes a connection buffers before its writer blocks. Like a kernel's socket buffers,
-// the window grows with the bandwidth-delay product.
-func (l Link) window() int {
+// windowBytes returns how many unread bytes a connection buffers before its writer blocks. Like a kernel's socket
+// buffers, the window grows with the bandwidth-delay product.
+func (l Link) windowBytes() int {
 	if l.BitsPerSecond == 0 {
 		return 4 << 20
 	}
@@ -25,10 +25,10 @@ func (l Link) window() int {
 // A Line is one direction of a link. The connections that use it share its bandwidth. The zero Line is
 // infinitely fast.
 type Line struct {
-	mu        sync.Mutex
-	link      Link
-	busyUntil time.Time // when all bytes written so far will have been sent
-	bytes     uint64
+	mu           sync.Mutex
+	link         Link
+	busyUntil    time.Time // when all bytes written so far will have been sent
+	bytesWritten uint64
 }
 
 // NewLine returns a Line with the delay and bandwidth of l.
@@ -52,14 +52,14 @@ func (l *Line) Link() Link {
 func (l *Line) Bytes() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.bytes
+	return l.bytesWritten
 }
 
-// transmit queues the given number of bytes. It returns when the last byte will be sent and when it will arrive.
+// transmit queues the given number of bytes, and returns the times at which the last of them will be sent and arrive.
 func (l *Line) transmit(bytes int) (departure, arrival time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bytes += uint64(bytes)
+	l.bytesWritten += uint64(bytes)
 	departure = time.Now()
 	if l.link.BitsPerSecond > 0 {
 		if l.busyUntil.After(departure) {
@@ -71,10 +71,10 @@ func (l *Line) transmit(bytes int) (departure, arrival time.Time) {
 	return departure, departure.Add(l.link.Delay)
 }
 
-// Splice carries the bytes of a to b over forth, and those of b to a over back. When either connection
-// ends, it closes both and returns.
-func Splice(a, b net.Conn, forth, back *Line) {
-	near, far := Pipe(forth, back, a.RemoteAddr(), b.RemoteAddr())
+// Splice forwards the bytes that it reads from a to b over the line aToB, and those from b to a over bToA. When either
+// connection ends, it closes both and returns.
+func Splice(a, b net.Conn, aToB, bToA *Line) {
+	near, far := Pipe(aToB, bToA, a.RemoteAddr(), b.RemoteAddr())
 	var copying sync.WaitGroup
 	for _, pair := range [][2]net.Conn{{a, near}, {near, a}, {b, far}, {far, b}} {
 		copying.Go(func() {

@@ -1,3 +1,3 @@
-// Package sqlitepage defines the page size of an in-memory SQLite archive. The archive sets this size, and the
-// benchmark maps memory for such pages before it measures.
+// Package sqlitepage defines the page size of an in-memory SQLite archive, which two packages need. archive/sqlite
+// configures its database with this size, and bench reserves memory for pages of this size before it measures.
 package sqlitepage

@@ -8,8 +8,8 @@ import (
 )
 
 // CheckEnvironment returns the environment variables for a test of "msgpath check". They hide the user's git
-// configuration and cached traces, and put the test's own traces below dir. The test shares the user's build cache.
-// CheckEnvironment calls [IsolateGit].
+// configuration and the traces that earlier checks have cached, and put the test's own cache of traces below dir.
+// Go's build cache remains the user's. CheckEnvironment calls [IsolateGit].
 func CheckEnvironment(t testing.TB, dir string) []string {
 	buildCache, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// DefaultCollector runs tests that measure memory, and the processes that they start, with the default GOGC of 100.
-// "make test" raises GOGC for all other tests.
+// DefaultCollector wraps a testing.M for tests that measure memory. It runs them, and the processes that they start,
+// with the garbage collector's default GOGC of 100. "make test" raises GOGC for all other tests.
 type DefaultCollector struct{ *testing.M }
 
 // Run runs the tests.

@@ -5,8 +5,9 @@ import (
 	"os/signal"
 )
 
-// InterruptibleChildren lets SIGINT reach the programs that the test starts from now on. A shell script starts
-// its background jobs with SIGINT ignored, and a child also ignores it unless its parent has installed a handler.
+// InterruptibleChildren lets SIGINT reach the programs that the test starts from now on. If a shell script has started
+// the test as a background job, the test ignores SIGINT, and its children would inherit that. Once the test has
+// installed a handler for the signal, they no longer do.
 func InterruptibleChildren() {
 	if signal.Ignored(os.Interrupt) {
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt)

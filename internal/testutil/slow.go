@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Slow skips a test that takes more than a few seconds, unless [SlowEnabled].
+// Slow skips the test unless [SlowEnabled] reports true. Call it in a test that takes more than a few seconds.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !SlowEnabled() {

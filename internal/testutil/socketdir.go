@@ -14,6 +14,6 @@ func SocketDir(t testing.TB, socket string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // processes that are ending may still write
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // may fail, because exiting processes can still write to dir
 	return dir
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// MaxSize is the size of the largest input, in bytes before decoding.
+// MaxSize is the maximum size of an input file, in bytes before decoding.
 const MaxSize = 64 << 20
 
 // Stdin is the file name that stands for standard input.
@@ -16,7 +16,7 @@ const Stdin = "-"
 
 var errTooLarge = fmt.Errorf("the file is longer than %d MiB: remove logs from it, or split it", MaxSize>>20)
 
-// stdinUsed is global because standard input is: a second reader would see an empty file.
+// stdinUsed records that Read has consumed standard input. A second Read of it would see an empty file.
 var stdinUsed atomic.Bool
 
 // Name returns the name to print for an input file: "standard input" for [Stdin], and otherwise name itself.
@@ -27,8 +27,8 @@ func Name(name string) string {
 	return name
 }
 
-// Read returns the contents of a file, for [Decode]. It stops reading at MaxSize, and reads
-// standard input at most once in a process. Errors name the file.
+// Read returns the raw contents of a file, to be passed to [Decode]. It fails if the file is larger than MaxSize, or
+// if it is standard input and was read before. Errors name the file.
 func Read(name string) ([]byte, error) {
 	f := os.Stdin
 	if name != Stdin {
@@ -54,7 +54,7 @@ func Read(name string) ([]byte, error) {
 	return nil, fmt.Errorf("%s: %w", Name(name), errTooLarge)
 }
 
-// isStdinPipe recognizes piped standard input under another name, such as /dev/stdin.
+// isStdinPipe reports whether info describes the pipe that is standard input, opened by a name such as /dev/stdin.
 func isStdinPipe(info os.FileInfo) bool {
 	stdin, err := os.Stdin.Stat()
 	return err == nil && info.Mode()&os.ModeNamedPipe != 0 && os.SameFile(info, stdin)

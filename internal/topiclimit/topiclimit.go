@@ -4,6 +4,6 @@
 package topiclimit
 
 const (
-	Count = 256 // maximum number of topics per peer; a Waku relay also allows for the shards of a cluster
+	Count = 256 // maximum number of topics per peer; a Waku relay adds room for all shards of a cluster
 	Bytes = 512 // maximum length of a topic's name
 )

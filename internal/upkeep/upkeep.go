@@ -1,15 +1,17 @@
-// Package upkeep marks an archive's upkeep reads, which are the reads that inserts wait for: those for retention, for
-// repair and for a node's check of a duplicate. A backend must not queue them behind the queries of clients.
-// A second mark asks a backend to recount its rows. The archive's retention asks for that once after the start.
+// Package upkeep passes two requests to an archive's backend in a context, so that they get through every wrapper
+// of the backend.
 //
-// The marks are in the context, so that they pass through every wrapper of a backend.
+// [Mark] flags a read as upkeep, which means that inserts are waiting for it. Such reads serve retention, repair and a
+// node's check of a duplicate. A backend must not queue them behind the queries of clients.
+//
+// [AskRecount] asks a backend to recount its rows. The archive's retention does that once after the archive starts.
 package upkeep
 
 import "context"
 
 type upkeepKey struct{}
 
-// Mark returns a copy of ctx that marks reads as upkeep.
+// Mark returns a copy of ctx that tells a backend not to queue a read behind the queries of clients.
 func Mark(ctx context.Context) context.Context {
 	return context.WithValue(ctx, upkeepKey{}, upkeepKey{})
 }
@@ -19,8 +21,8 @@ func Marked(ctx context.Context) bool { return ctx.Value(upkeepKey{}) != nil }
 
 type recountKey struct{}
 
-// AskRecount returns a copy of ctx that makes a backend's Size method first check its stored total against its rows,
-// and correct the total. Inserts continue during the recount.
+// AskRecount returns a copy of ctx that makes a backend's Size method first recount its rows, and correct the running
+// total that it has stored. Inserts continue during the recount.
 func AskRecount(ctx context.Context) context.Context {
 	return context.WithValue(ctx, recountKey{}, recountKey{})
 }

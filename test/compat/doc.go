@@ -1,6 +1,7 @@
 // Package compat tests that the Go API and make targets of msgpath's releases still exist.
-// Package internal/testutil/commandline does the same for commands and flags, and package stored
-// for data. "make compat" runs all three; CONTRIBUTING.md says how to add a release.
+// Package internal/testutil/commandline does the same for commands and flags, and package test/compat/stored tests
+// that the releases' data still opens. "make compat" runs all three; CONTRIBUTING.md says how to add a release.
 //
-// This package also tests that go.mod pins the current version of the counters module, which a release needs.
+// This package also tests that the version of the counters module that go.mod requires has the same content as
+// ./counters. A release needs that, because go install builds with the required version.
 package compat

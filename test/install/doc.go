@@ -1,8 +1,7 @@
-// Package install tests the installation in docs/reference.md from end to end against the
-// committed HEAD: go install and go get from a git URL, the release archives, and the example
-// GitHub workflow.
+// Package install tests, from end to end, the ways to install msgpath that docs/reference.md describes: go install and
+// go get from a git URL, the release archives, and the example GitHub workflow. It installs the committed HEAD.
 //
-// The tests take minutes, so they run only with MSGPATH_INSTALL_TESTS set, and compile for macOS
-// and Windows only with MSGPATH_LONG_TESTS too. make test-install sets both. They need Linux.
-// The quick tests of the counters module always run.
+// The tests take minutes, so they run only if MSGPATH_INSTALL_TESTS is set. They cross-compile for macOS and Windows
+// only if MSGPATH_LONG_TESTS is set too. "make test-install" sets both. The tests need Linux.
+// The package also has quick tests of the counters module, which always run.
 package install

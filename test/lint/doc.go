@@ -1,11 +1,15 @@
-// Package lint enforces the project's conventions with tests. They check which package may import which, that each
-// package has one package comment, the list of counter sites, the guards around counting calls, build tags, links
-// between documents, and text that must not appear in a tracked file.
+// Package lint enforces the project's conventions with tests. Among other things, they check that:
+//
+//   - each package imports only the packages that it may, and has one package comment;
+//   - sites.txt lists exactly the call sites that the source declares with counters.NewSite;
+//   - calls that count are guarded by counters.Enabled;
+//   - build tags and the links between documents are valid;
+//   - no tracked file contains forbidden text.
 //
 // A tracked file is one that git would commit. Without git, as in an unpacked archive, every file counts as tracked
-// except those below out and bin.
+// except those in the directories out and bin.
 //
-// The rules read source code, and run in the builds with and without counters. They change no file of the
+// The tests read source code, and run in the builds with and without counters. They change no file of the
 // repository, except that
 //
 //	go test ./test/lint -run TestSites -update

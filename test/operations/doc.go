@@ -1,45 +1,53 @@
 // Package operations tests that ordinary operation loses no message.
 //
-// A seed determines a plan: 3 to 12 nodes in a line, a star or a mesh, their topics, old messages in
-// some archives, and a schedule of bursts, overloads, restarts, silent connections, partitions, database
-// outages, backups and restores. A silent connection stops carrying bytes without being closed. The nodes are real and
-// run in the test's process, with the defaults of relaynode, and dial each other through proxies on loopback. In two
-// plans out of three, some links have a delay of up to 150 ms and carry 5 to 100 Mbit/s. Unlike relaynode, the nodes
-// have shorter waits in store sync, and some have a short ArchiveWindow. A plan with an overload has a lower PeerRate.
+// A random seed determines a test plan: 3 to 12 nodes in a line, a star or a mesh, their topics, old messages in some
+// archives, and a schedule of events. The events are bursts of messages, overloads, restarts, silent connections,
+// partitions, database outages, backups and restores. A silent connection stops carrying bytes without being closed.
+// The nodes are real, run in the test's process, and dial each other through proxies on loopback. In two plans out of
+// three, some links have a delay of up to 150 ms and carry 5 to 100 Mbit/s.
+//
+// The nodes have the defaults of relaynode, with three exceptions. Store sync has shorter waits. Some nodes have a
+// short ArchiveWindow, the age at which an archive refuses a message. A plan with an overload lowers PeerRate, the
+// limit on the rate of a peer's messages and of Publish calls.
 //
 //	make operations                   # seeds 1 to 200
 //	make operations FIRST=17 SEEDS=1  # one seed
 //	make operations ROUTING=trees     # all nodes with --routing trees
 //
-// A few seeds run with MSGPATH_SLOW_TESTS. A seed repeats the plan but not the timing, so a failure
-// may need several runs to show again. A seed with a node on PostgreSQL is skipped if PostgreSQL is not installed.
+// If MSGPATH_SLOW_TESTS is set, go test runs a few seeds. The same seed gives the same plan but not the same timing, so
+// a failure may need several runs to show again. A plan that needs PostgreSQL is skipped if that is not installed.
 //
 // # What is checked
 //
-// Archives are checked at the end and before most restores. Each must hold exactly the acknowledged messages of its
-// node's topics that were seen in any archive since the last restore. After a node starts, its archive must
-// hold what it or its backup held before.
+// Archives are checked at the end and before most restores. Each must hold exactly those messages of its node's topics
+// that were acknowledged (Publish succeeded, or they are the plan's old messages) and were seen in some archive since
+// the last restore. After a node starts, its archive must hold what it held before, or what the restored backup held.
 //
-// Gossip is checked separately, because store sync would hide its losses. Once the two ends of each working link know
-// each other's topics, a burst must reach every subscriber that those links connect, and no node may drop a message
-// before it is archived. Such bursts are published after every fault, during partitions, silences and outages, and
-// while the peers of a restarted node still hold its old connections. There are two exceptions, and in both the node
-// must count what it drops. A forwarding node may drop messages of a burst that is longer than its queues. A node
-// with the short ArchiveWindow may drop outgoing copies that have waited for half of that window.
+// Gossip is checked separately, because store sync would repair its losses and so hide them. The test waits until the
+// two ends of each working link know each other's topics, and publishes a burst. The burst must reach every subscriber
+// that those links connect, and no node may drop a message before it is archived. This check runs after every fault,
+// during partitions, silent connections and outages, and while the peers of a restarted node still hold its old
+// connections. Two kinds of drop are allowed, if the node counts them. A forwarding node may drop messages of a burst
+// that is longer than its queues. A node with the short ArchiveWindow may drop a message that has waited for half of
+// that window to be sent to a peer.
 //
 // In an overload, Publish is called at twice PeerRate, with a deadline for each call, and must keep accepting messages.
 // The accepted messages must arrive, and no archive may hold a refused one. Both ends of a silent connection must close
 // it by themselves, and log a warning.
 //
-// In each run of a node, from start to stop, the application must get no message twice, the relay must account for
-// every message that it took in, the archive must refuse no message that arrived within its window, and sync must
-// fetch nothing that the node has to refuse. At the end every node must be ready. A seed fails if it has published or
-// compared nothing.
+// When a node stops, its counts since its start are checked:
+//
+//   - The application got no message twice.
+//   - The relay counted every message that it took in as delivered, already known, rejected or dropped.
+//   - The archive refused no message that arrived within the ArchiveWindow.
+//   - Store sync fetched no message that the node had to refuse.
+//
+// At the end every node must be ready. A seed also fails if it has published or compared no messages.
 //
 // # Limits
 //
-// Faults come one after another, except for restarts during a partition; only sync's repair of one fault
-// overlaps with the next fault. A node always shuts down cleanly, even when its peers cannot see that: package
-// crashlab kills processes. There are no retention, shared archives, light peers, wrong clocks or
-// nodes of earlier releases. The hub of a star has at most 11 leaves, which fit into one gossipsub mesh.
+// Faults come one after another, except for restarts during a partition. Store sync may still be repairing one fault
+// when the next begins. A node always shuts down cleanly, even when its peers cannot see that; killing processes is
+// left to package crashlab. The plans have no retention, shared archives, light peers, wrong clocks or nodes of
+// earlier releases. The hub of a star has at most 11 leaves, which fit into one gossipsub mesh.
 package operations

@@ -13,8 +13,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Check fails the test for each command line in testdata/released.txt that parse rejects. If
-// MSGPATH_RECORD_RELEASE is set, it first adds the command lines of the grammars to that file.
+// Check fails the test for each command line in testdata/released.txt that parse rejects. If MSGPATH_RECORD_RELEASE is
+// set, it first adds to that file sample command lines for all commands and flags that the grammars define.
 func Check(t *testing.T, program string, parse func(args []string) error, grammars ...*kong.Kong) {
 	t.Helper()
 	file := filepath.Join("testdata", "released.txt")
@@ -28,8 +28,8 @@ func Check(t *testing.T, program string, parse func(args []string) error, gramma
 	}
 }
 
-// record adds the command lines of the grammars to file, sorted and without duplicates. It never removes a line,
-// because a command or flag that a later release hides or drops must still parse.
+// record generates sample command lines from the grammars and adds them to file, sorted and without duplicates. It
+// never removes a line, because a command or flag that a later release hides or drops must still parse.
 func record(file, program string, grammars ...*kong.Kong) error {
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

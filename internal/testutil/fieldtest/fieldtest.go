@@ -46,7 +46,7 @@ func (f Field) HasLength() bool {
 }
 
 // With returns [Base] with f set to a value derived from n. Consecutive values of n give different field values, and
-// an odd n never gives the default. length applies to bytes and string fields.
+// an odd n never gives the field's default value. length is the length of the value in a bytes or string field.
 func (f Field) With(t testing.TB, n, length int) *pb.WakuMessage {
 	t.Helper()
 	m := Base()

@@ -1,3 +1,4 @@
-// Package locktest looks up expected counts and site names for tests of a running relay. The tests need not hard-code
-// them, so "make lock" is the only step needed after a count falls or a call site is moved or renamed.
+// Package locktest gives tests of a running relay the expected counts from the file msgpath.lock, and the names of call
+// sites. The tests need not hard-code these, so after a count falls or a call site is moved or renamed, it is enough
+// to update msgpath.lock with "make lock".
 package locktest

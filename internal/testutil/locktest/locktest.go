@@ -8,7 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Count returns the value of a metric in msgpath.lock, such as decodes/msg, for one node, or for all if node is "".
+// Count returns the value that msgpath.lock expects for a metric such as decodes/msg. The value is for the given node,
+// or for all nodes if node is "".
 func Count(t testing.TB, series verdict.Series, node, metric string) float64 {
 	t.Helper()
 	lock, err := verdict.Read(msgpath.Lock)

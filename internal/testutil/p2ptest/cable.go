@@ -19,7 +19,7 @@ type Cable struct {
 	conns  []net.Conn
 }
 
-// NewCable returns a Cable that forwards connections to the address to. It is cut when the test ends.
+// NewCable returns a Cable that forwards connections to the given address. The cable is closed when the test ends.
 func NewCable(t testing.TB, to multiaddr.Multiaddr) *Cable {
 	t.Helper()
 	l, err := manet.Listen(multiaddr.StringCast("/ip4/127.0.0.1/tcp/0"))
@@ -31,20 +31,20 @@ func NewCable(t testing.TB, to multiaddr.Multiaddr) *Cable {
 	go func() {
 		defer close(acceptDone)
 		for {
-			near, err := l.Accept()
+			client, err := l.Accept()
 			if err != nil {
 				return
 			}
-			far, err := manet.Dial(to)
+			server, err := manet.Dial(to)
 			if err != nil {
-				_ = near.Close()
+				_ = client.Close()
 				continue
 			}
 			c.mu.Lock()
-			c.conns = append(c.conns, near, far)
+			c.conns = append(c.conns, client, server)
 			c.mu.Unlock()
-			go c.forward(near, far)
-			go c.forward(far, near)
+			go c.forward(client, server)
+			go c.forward(server, client)
 		}
 	}()
 	t.Cleanup(func() {

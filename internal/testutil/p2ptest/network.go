@@ -15,8 +15,8 @@ import (
 // windows and keep-alives, and the resource manager are the real ones. Each host has an IP address of
 // its own, except those of [HostAt]. No bytes are lost, and there is no slow start.
 //
-// go-libp2p's x/simlibp2p is not enough: it simulates UDP, and so only QUIC, and limits the bandwidth of a host but
-// not of a link.
+// go-libp2p's own simulator, x/simlibp2p, is not enough. It simulates only UDP, so hosts can use only QUIC, and it
+// limits bandwidth per host but not per link.
 type Network struct {
 	mu          sync.Mutex
 	defaultLink Link
@@ -67,8 +67,8 @@ func (n *Network) applyLinks() {
 	}
 }
 
-// Transport returns the option that puts a host on the test's Network. It replaces the transports of the
-// options before it, and gives a listen address with port 0 the host's IP address and a free port.
+// Transport returns the option that puts a host on the test's Network. It replaces any transports that earlier options
+// have set. If the host listens on an address with port 0, it gets its simulated IP address and a free port instead.
 // Outside of [Simulate] it does nothing.
 func Transport(t testing.TB) libp2p.Option {
 	n := NetworkOf(t)

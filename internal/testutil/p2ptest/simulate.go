@@ -30,13 +30,13 @@ func Simulate(t *testing.T, test func(*testing.T)) {
 	defer startWatchdog(t.Name(), &ticks)()
 	realNow := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(realNow)) // so that timestamps from outside the test are not years ahead
+		time.Sleep(time.Until(realNow)) // virtual time starts in 2000, years before timestamps from outside the test
 		networks.Store(testing.TB(t), newNetwork())
-		stop := every(tickInterval, func() { ticks.Add(1) })
+		stopTicks := every(tickInterval, func() { ticks.Add(1) })
 		t.Cleanup(func() { // runs last
-			stop()
+			stopTicks()
 			networks.Delete(testing.TB(t))
-			// Time stops when the test returns, and some goroutines of closed hosts end on a timer.
+			// Some goroutines of closed hosts exit only when a timer fires, and virtual time stops once the test returns.
 			time.Sleep(time.Minute)
 		})
 		test(t)
@@ -51,13 +51,15 @@ func NetworkOf(t testing.TB) *Network {
 	return nil
 }
 
-// tickInterval is the step of virtual time by which [startWatchdog] measures a simulation's progress. A minute would be
-// too long: under the race detector, a virtual minute of heavy traffic takes longer than the watchdog waits.
+// tickInterval is how much virtual time passes between two ticks, which tell [startWatchdog] that a simulation makes
+// progress. A minute would be too long: under the race detector, a virtual minute of heavy traffic takes more real
+// time than the watchdog's stallTimeout.
 const tickInterval = 10 * time.Second
 
-// startWatchdog starts a goroutine that panics with all stacks if a simulation hangs, which go test would report only
-// at its timeout. synctest detects no deadlock here, because hosts always have a timer running.
-func startWatchdog(test string, ticks *atomic.Int64) (stop func()) {
+// startWatchdog starts a goroutine that panics with all stacks if a simulation hangs: if ticks stops growing, or grows
+// without end. go test would report the hang only at its timeout, and synctest sees no deadlock, because hosts always
+// have a timer running.
+func startWatchdog(testName string, ticks *atomic.Int64) (stop func()) {
 	const stallTimeout = 5 * time.Minute
 	const maxTicks = int64(7 * 24 * time.Hour / tickInterval)
 	lastTicks, lastChange := ticks.Load(), time.Now()
@@ -65,12 +67,12 @@ func startWatchdog(test string, ticks *atomic.Int64) (stop func()) {
 		switch current := ticks.Load(); {
 		case current > maxTicks:
 			debug.SetTraceback("all")
-			panic(test + " has not ended after a week of virtual time")
+			panic(testName + " has not ended after a week of virtual time")
 		case current != lastTicks:
 			lastTicks, lastChange = current, time.Now()
 		case time.Since(lastChange) > stallTimeout:
 			debug.SetTraceback("all")
-			panic(test + ": virtual time stands still: look for a goroutine that runs, or waits for a mutex or a socket")
+			panic(testName + ": virtual time stands still: look for a goroutine that runs, or waits for a mutex or a socket")
 		}
 	})
 }
@@ -91,7 +93,7 @@ func every(period time.Duration, f func()) (stop func()) {
 	return func() { close(stopped) }
 }
 
-var oneProcessor struct {
+var maxProcsOverride struct {
 	sync.Mutex
 	users         int
 	savedMaxProcs int
@@ -100,7 +102,7 @@ var oneProcessor struct {
 // useOneProcessor sets GOMAXPROCS to 1 until all its callers have called restore. The race detector
 // crashes when timers of one synctest bubble fire on two threads: https://go.dev/issue/78156.
 func useOneProcessor() (restore func()) {
-	p := &oneProcessor
+	p := &maxProcsOverride
 	p.Lock()
 	defer p.Unlock()
 	p.users++

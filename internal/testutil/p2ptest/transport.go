@@ -69,7 +69,7 @@ func (t *simulatedTCP) Dial(ctx context.Context, to multiaddr.Multiaddr, p peer.
 	return t.upgrader.Upgrade(ctx, t, wrapped, network.DirOutbound, p, scope)
 }
 
-// connect opens a connection, which takes a round trip.
+// connect opens a simulated connection. Like a TCP handshake, it takes one round trip.
 func (t *simulatedTCP) connect(ctx context.Context, to multiaddr.Multiaddr, r route) (net.Conn, error) {
 	addr, err := tcpAddr(to)
 	if err != nil {

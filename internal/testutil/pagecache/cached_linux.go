@@ -9,8 +9,8 @@ import (
 )
 
 // Cached reports whether the page cache holds the first byte of a file. It skips the test if the file is on tmpfs, or
-// if the file system cannot tell. It uses mincore, because a read with RWF_NOWAIT starts to fetch the page, and may
-// then find it in the cache.
+// if the file system cannot tell. It uses mincore and not a read with RWF_NOWAIT, because such a read starts to load
+// the page, and may then report the page that it has just loaded as cached.
 func Cached(t testing.TB, file string) bool {
 	t.Helper()
 	f, err := os.Open(file)

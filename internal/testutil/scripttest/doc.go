@@ -1,2 +1,2 @@
-// Package scripttest has the commands that the test scripts of several programs share.
+// Package scripttest has the testscript commands that the tests of several programs share.
 package scripttest

@@ -1,2 +1,2 @@
-// Package tracetest prepares the build cache for tests that build traced programs.
+// Package tracetest prepares Go's build cache for tests that build programs instrumented for "msgpath trace".
 package tracetest

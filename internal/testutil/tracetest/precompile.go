@@ -15,8 +15,8 @@ import (
 // TestDeps is the package that every test binary imports besides testing.
 const TestDeps = "testing/internal/testdeps"
 
-// Precompile compiles the given standard library packages, and with them the runtime, for tracing with config.
-// tool is the path of a program that handles [instrument.ToolCommand].
+// Precompile fills the build cache with the given standard library packages and the runtime, instrumented according to
+// config. tool is the path of a program that has the subcommand [instrument.ToolCommand].
 //
 // Concurrent go commands do not share unfinished builds, so parallel tests would each compile those packages. A file
 // lock makes callers take turns, even across processes, so all but the first find the result in the build cache.

@@ -73,7 +73,7 @@ func (p Parsed) One(t testing.TB, number int) []byte {
 	return exactlyOne(t, number, p.Bytes[number])
 }
 
-// Text is One for a string.
+// Text is like One, but returns a string.
 func (p Parsed) Text(t testing.TB, number int) string {
 	t.Helper()
 	return string(p.One(t, number))

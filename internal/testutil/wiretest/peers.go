@@ -57,7 +57,7 @@ func Ask(t testing.TB, from, to host.Host, id protocol.ID, request Fields) Parse
 	return Parse(t, Receive(t, st))
 }
 
-// Answer makes h a server that writes what respond returns for each request.
+// Answer makes h serve the protocol id. For each request, it calls respond and sends the result as the response.
 func Answer(t testing.TB, h host.Host, id protocol.ID, respond func(request Parsed) Fields) {
 	h.SetStreamHandler(id, func(st network.Stream) {
 		defer st.Close()
