@@ -172,7 +172,8 @@ func (s *Server) Start(ctx context.Context) error {
 		return errors.Join(err, pipeReader.Close())
 	}
 	exited := make(chan struct{})
-	s.process, s.exited = cmd.Process, exited
+	s.process = cmd.Process
+	s.exited = exited
 	go func() {
 		_ = cmd.Wait() // the log says how it ended
 		_, _ = io.Copy(io.Discard, pipeReader)

@@ -108,7 +108,8 @@ auth_type = scram-sha-256
 auth_file = %s
 pool_mode = transaction
 %s
-`, serverURL.Query().Get("host"), cmp.Or(serverURL.Query().Get("port"), "5432"), port, usersPath, strings.Join(settings, "\n")),
+`, serverURL.Query().Get("host"), cmp.Or(serverURL.Query().Get("port"), "5432"),
+			port, usersPath, strings.Join(settings, "\n")),
 	} {
 		if err := s.WriteFile(name, text); err != nil {
 			return "", err
@@ -123,7 +124,8 @@ func (b *bouncer) URL(directURL string) (string, error) {
 	if err != nil {
 		return "", errors.Unwrap(err) // the *url.Error would show the password
 	}
-	u.Host, u.RawQuery = b.address, "sslmode=disable"
+	u.Host = b.address
+	u.RawQuery = "sslmode=disable"
 	return u.String(), nil
 }
 

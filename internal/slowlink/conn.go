@@ -19,7 +19,9 @@ type conn struct {
 // Pipe returns the two ends of a simulated connection, whose two directions use the given lines.
 func Pipe(nearToFar, farToNear *Line, nearAddr, farAddr net.Addr) (near, far net.Conn) {
 	out, in := newPipe(nearToFar), newPipe(farToNear)
-	return &conn{in: in, out: out, local: nearAddr, remote: farAddr}, &conn{in: out, out: in, local: farAddr, remote: nearAddr}
+	near = &conn{in: in, out: out, local: nearAddr, remote: farAddr}
+	far = &conn{in: out, out: in, local: farAddr, remote: nearAddr}
+	return near, far
 }
 
 func (c *conn) LocalAddr() net.Addr         { return c.local }
@@ -90,7 +92,8 @@ func (p *pipe) update(f func()) {
 
 // wait blocks until p changes, or until the earliest of the non-zero times. The caller holds p.mu.
 func (p *pipe) wait(until ...time.Time) {
-	if until = slices.DeleteFunc(until, time.Time.IsZero); len(until) > 0 {
+	until = slices.DeleteFunc(until, time.Time.IsZero)
+	if len(until) > 0 {
 		earliest := slices.MinFunc(until, time.Time.Compare)
 		wakeUp := time.AfterFunc(time.Until(earliest), func() { p.update(func() {}) })
 		defer wakeUp.Stop()
@@ -118,7 +121,8 @@ func (p *pipe) read(b []byte) (int, error) {
 		default:
 			first := &p.segments[0]
 			n := copy(b, first.data)
-			if first.data = first.data[n:]; len(first.data) == 0 {
+			first.data = first.data[n:]
+			if len(first.data) == 0 {
 				p.segments = p.segments[1:]
 			}
 			p.buffered -= n

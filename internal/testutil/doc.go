@@ -7,6 +7,6 @@
 //   - Put a Unix socket in [SocketDir]. TMPDIR can be too long for a socket's path.
 //   - macOS has no /dev/shm and no 127.0.0.2, and its TMPDIR is behind a symbolic link. Resolve t.TempDir() before
 //     you compare it with a real path, and use p2ptest.HostAt for peers with chosen addresses.
-//   - In the test scripts of cmd/msgpath-check, use their command "edit SCRIPT FILE…" instead of sed -i, which differs
-//     on macOS. The scripts that run only as slow tests still need GNU sed.
+//   - In the test scripts of cmd/msgpath-check, use their command "edit SCRIPT FILE…" instead of sed -i, which
+//     differs on macOS. The scripts that run only as slow tests still need GNU sed.
 package testutil

@@ -47,7 +47,8 @@ func Parse(t testing.TB, b []byte) Parsed {
 		return v
 	}
 	for len(b) > 0 {
-		tag, v := next(), next()
+		tag := next()
+		v := next() // the value of a varint field, or the length of a length-delimited one
 		switch number := int(tag >> 3); {
 		case tag&7 == 0:
 			p.Varints[number] = append(p.Varints[number], v)
