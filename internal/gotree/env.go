@@ -105,8 +105,8 @@ func (env Env) timeout() (time.Duration, error) {
 	return limit, nil
 }
 
-// forwardedTestFlags are the test flags that are passed from GOFLAGS to a test binary. Flags that choose what to run,
-// repeat it or write files are not among them.
+// forwardedTestFlags are the test flags that are passed from GOFLAGS to a test binary. Flags that select what runs
+// (-run, -bench), repeat it (-count) or write files (-cpuprofile) are not among them, although -skip is.
 var forwardedTestFlags = []string{"benchmem", "failfast", "fullpath", "parallel", "short", "shuffle", "skip"}
 
 func (env Env) testFlags() (flags []string) {

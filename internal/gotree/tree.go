@@ -81,8 +81,8 @@ func Open(ctx context.Context, o Options) (t *Tree, err error) {
 
 func (t *Tree) load(ctx context.Context) error {
 	t.env = []string{
-		// The go command derives absolute file names from $PWD, even with -C. If $PWD reached t.Dir through a symbolic
-		// link, those names would not match the overlay's.
+		// The go command derives absolute file names from $PWD, even with -C. If $PWD spelled t.Dir differently, for
+		// example through a symbolic link, the go command would ignore the overlay's entries.
 		"PWD=" + t.Dir,
 		"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " "), // if GOFLAGS were empty, the value from go env -w would apply
 	}

@@ -12,7 +12,7 @@
 //	coordinator  {"scenario":…,"path":…}       the series to run, or end of input to run none
 //	worker       {"left":N}                    paused, with N slices to go
 //	coordinator  an empty line                 run one slice or, if none is left, verify the run
-//	worker       {"record":…}                  the result; an invalid run sends it without finishing its slices
+//	worker       {"record":…}                  the result, sent early if the run proves invalid
 //
 // One coordinator may drive workers that were built from different commits. So fields may be added to these messages,
 // but any other change needs a new protocol version.
