@@ -14,7 +14,7 @@ import (
 // covers, kills them at that combination's crash points, and compares the outcome with this package's model.
 type Report struct {
 	Date      time.Time `json:"date"`
-	Commit    string    `json:"commit"` // Git commit of the processes' source; "+dirty" marks uncommitted changes
+	Commit    string    `json:"commit"` // Git commit of the processes' source; ends in "+dirty" if that had changes
 	Database  string    `json:"database"`
 	Transport string    `json:"transport"`
 	CPUs      int       `json:"cpus"`

@@ -21,7 +21,7 @@ var templateText string
 
 var tmpl = template.Must(template.New("page").Parse(templateText))
 
-// policy is the Content-Security-Policy. It allows the page's own script and style sheet. It forbids network
+// policy is the Content-Security-Policy. It allows no script or style sheet but the page's own. It forbids network
 // requests, form submission, and building HTML from strings, as with innerHTML.
 var policy = "default-src 'none'; script-src " + hash(script) + "; style-src " + hash(style) +
 	"; img-src data:; base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
@@ -54,7 +54,7 @@ func Handler(html []byte) http.Handler {
 		h.Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("X-Content-Type-Options", "nosniff")
-		_, _ = w.Write(html) // fails only if the client has gone
+		_, _ = w.Write(html) // an error means that the connection is gone
 	})
 	return mux
 }

@@ -89,7 +89,7 @@ type mapRow struct {
 // the values of the panel's four Figures, an index into Answers, three indexes into Words (the panel's Why, Design
 // and Badge), and two indexes into Parts (the producer's steps and the consumer's).
 type data struct {
-	Words   []string // every distinct string
+	Words   []string // the distinct strings that Rows and Runs refer to
 	Answers []answer
 	Rows    [][]int // each row as indexes into Words: Class, Actor, Event, then Class and Text of each lane
 	Parts   [][]int // the producer's or the consumer's steps of a run, as indexes into Rows
