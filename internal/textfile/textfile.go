@@ -16,7 +16,8 @@ const Stdin = "-"
 
 var errTooLarge = fmt.Errorf("the file is longer than %d MiB: remove logs from it, or split it", MaxSize>>20)
 
-// stdinUsed records that Read has consumed standard input. A second Read of it would see an empty file.
+// stdinUsed records that Read has consumed standard input, after which a second Read of it would see an empty file.
+// The variable is global because the whole process shares standard input.
 var stdinUsed atomic.Bool
 
 // Name returns the name to print for an input file: "standard input" for [Stdin], and otherwise name itself.
@@ -27,8 +28,8 @@ func Name(name string) string {
 	return name
 }
 
-// Read returns the raw contents of a file, to be passed to [Decode]. It fails if the file is larger than MaxSize, or
-// if it is standard input and was read before. Errors name the file.
+// Read returns the raw contents of a file, to be passed to [Decode]. It stops reading and fails if the file is larger
+// than MaxSize. It also fails if the file is standard input and was read before. Errors name the file.
 func Read(name string) ([]byte, error) {
 	f := os.Stdin
 	if name != Stdin {
