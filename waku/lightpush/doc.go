@@ -5,9 +5,9 @@
 //
 // A Server answers 200 only if the message is queued for at least one relay peer, and says for how many. That does
 // not mean that those peers have received it. Without a relay peer the Server answers 505, so that the client can try
-// again. The node's own archive and subscribers get the message only once, even if the client retries. A message that
-// the relay has sent or received within its SeenTTL is not sent again, and is answered with 200, because clients push
-// one message through several servers.
+// again. The node's own archive and subscribers still get the message, but only once within the relay's SeenTTL,
+// however often the client retries. A message that the relay has sent or received within SeenTTL is not sent again,
+// and is answered with 200, because clients push one message through several servers.
 //
 // The message's bytes are relayed as they were received. The node decodes and hashes them once, and shares the results
 // with its archive and filter server through the message's Envelope. Only a message without a timestamp is encoded
