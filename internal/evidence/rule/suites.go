@@ -31,8 +31,8 @@ func (s Suite) Differs() (differs, onlyChanged bool) {
 }
 
 // differsInEveryRun reports whether the gap between the counts before and after the change is wider than the range of
-// either side, or one side has events in every run and the other has none. Further runs cannot turn a false result into
-// true, so if the difference is only noise, the caller can usually stop after one repeat.
+// either side, or one side has events in every run and the other has none. Once it returns false, adding runs to s
+// cannot make it return true. So if the difference is only noise, the caller can usually stop after one repeat.
 func (s Spread) differsInEveryRun() bool {
 	r := s.rangesOf(ByCount)
 	return r.gap() > r.width() || r.gap() > 0 && min(r.before.high, r.after.high) == 0
