@@ -9,13 +9,14 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
-// An event is one line that package fence has written from inside a test binary; see its function report for the
-// format. Most events are about a loan, a watched copy of some bytes that ends when the bytes stop being valid.
+// An event is one line that package fence has written from inside a test binary. The function report in that package
+// documents the format. Most events are about a loan: a copy of some bytes that package fence gives to the program in
+// order to watch their uses. A loan ends when the bytes stop being valid.
 type event struct {
 	kind       eventKind
 	loan       evidence.Loan
 	ending     evidence.Ending // why the loan has ended, or "" while it lasts
-	copyNumber int             // number of the removed copy, or 0
+	copyNumber int             // the [removedCopy] that the event is about, by its number, or 0
 	isInput    bool            // a test has passed the bytes to the code under test
 	isReturn   bool            // the use is a return of the bytes, not an access
 

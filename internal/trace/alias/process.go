@@ -14,19 +14,24 @@ import (
 	"github.com/msgpath/msgpath/internal/lists"
 )
 
-// A job is some tests, or some benchmarks, to run under the check. In such a run, package fence watches bytes by
-// giving the program loans: copies on pages of their own. A process has room for a limited number of loans.
+// A job is a list of tests, or of benchmarks, to run under the aliasing check. In such a run, package fence watches
+// bytes by replacing them with loans: copies on memory pages of their own. A process has room for a limited number of
+// loans.
 type job struct {
-	names               []string
-	isBenchmarks        bool
-	skipsUnchangedLoans bool     // unchanged methods such as Write get their arguments as they are, not as loans
-	env                 []string // additional environment variables
+	names        []string
+	isBenchmarks bool
+
+	// A method that must not keep its argument, such as Write, normally gets a loan in place of that argument.
+	// skipsUneditedMethods turns this off for the methods that the change under review has not edited.
+	skipsUneditedMethods bool
+
+	env []string // additional environment variables
 }
 
 // A process is the result of starting a test binary once.
 type process struct {
 	job
-	cases      []gotree.Case // in the order of their start
+	cases      []gotree.Case // the top-level tests and benchmarks, in the order in which they started
 	latestCase gotree.Case   // see [gotree.Result.Latest]
 	reports    string        // the lines that package fence has written
 	took       time.Duration
@@ -53,18 +58,20 @@ func (b *build) runProcess(ctx context.Context, j job, limit time.Duration) (pro
 		Env:    append([]string{"MSGPATH_FENCE=" + reports}, j.env...),
 		Limit:  limit,
 	}
-	if b.marks != nil {
-		r.Env = append(r.Env, b.marks.Variable())
+	if b.callCounters != nil { // count the calls of the changed functions
+		r.Env = append(r.Env, b.callCounters.Variable())
 	}
-	if j.skipsUnchangedLoans {
+	if j.skipsUneditedMethods {
+		// Tell package fence to spare the unedited methods, that is, to leave their arguments alone.
 		r.Env = append(r.Env, "MSGPATH_FENCE_SPARE=1")
 	}
-	switch others := patternFor(lists.Except(b.tests, j.names)); {
+	switch unwanted := patternFor(lists.Except(b.tests, j.names)); {
 	case j.isBenchmarks && len(j.names) > 0:
 		r.Benchtime, r.Benchmarks = "10x", j.names
-	case len(others) < len(patternFor(j.names)):
-		// Prefer -run=. with -skip, which is closer to a plain go test: some tests run only if -run names them.
-		r.Tests, r.Skip = ".", others
+	case len(unwanted) < len(patternFor(j.names)):
+		// Some tests run only if -run names them. A plain go test does not run those, and the check should not either.
+		// So use -run=. and list the unwanted tests in -skip, if that list is the shorter one.
+		r.Tests, r.Skip = ".", unwanted
 	default:
 		r.Tests = patternFor(j.names)
 	}
@@ -146,15 +153,15 @@ func (p process) culprit() string {
 	return ""
 }
 
-// repeatJob returns the job that repeats what the process has run, without the cases that were skipped after the
-// room for loans had run out.
+// repeatJob returns a job that runs the cases of p again. It leaves out the cases that were skipped after the room for
+// loans had run out.
 func (p process) repeatJob() job {
 	j := p.job
 	j.names = namesWith(p.cases, gotree.Running, gotree.Passed, gotree.Failed, gotree.Skipped, gotree.Paused)
 	if len(p.casesWhenFull) > 0 {
-		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped),
+		skippedForLackOfRoom := lists.Except(namesWith(p.cases, gotree.Skipped),
 			namesWith(p.casesWhenFull, gotree.Running, gotree.Skipped))
-		j.names = lists.Except(j.names, crowdedOut)
+		j.names = lists.Except(j.names, skippedForLackOfRoom)
 	}
 	return j
 }

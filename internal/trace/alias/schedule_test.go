@@ -41,7 +41,7 @@ func parseScript(text string) *script {
 		} else {
 			s.tests = append(s.tests, name)
 		}
-		for trait, list := range map[string]*[]string{"edited": &s.edited, "naming": &s.naming, "hung": &s.hung} {
+		for trait, list := range map[string]*[]string{"edited": &s.edited, "naming": &s.mentioningChange, "hung": &s.hung} {
 			if slices.Contains(parts, trait) {
 				*list = append(*list, name)
 			}
@@ -52,7 +52,7 @@ func parseScript(text string) *script {
 
 func (s *script) start(_ context.Context, j job, limit time.Duration) (process, error) {
 	text := strings.Join(j.names, " ")
-	if j.skipsUnchangedLoans {
+	if j.skipsUneditedMethods {
 		text += " spared"
 	}
 	s.started = append(s.started, text)
@@ -99,7 +99,7 @@ func (s *script) play(p *process, name string, room *int) gotree.Status {
 		case trait == "exits":
 			p.crash = "exit status 1"
 			return gotree.Running
-		case trait == "panics" || trait == "capacity" && !p.skipsUnchangedLoans || trait == "flaky" && isFirstTime:
+		case trait == "panics" || trait == "capacity" && !p.skipsUneditedMethods || trait == "flaky" && isFirstTime:
 			p.crash = "panic: " + name
 			return gotree.Failed
 		}
@@ -193,12 +193,12 @@ func TestSchedule(t *testing.T) {
 
 func scriptedScheduler(binary *script) *scheduler {
 	return &scheduler{
-		suite:            binary.suite,
-		runProcess:       binary.start,
-		testLimit:        10 * time.Minute,
-		benchmarkLimit:   2 * time.Minute,
-		lendsToUnchanged: true,
-		outcomes:         make(map[string]outcome),
+		suite:                  binary.suite,
+		runProcess:             binary.start,
+		testLimit:              10 * time.Minute,
+		benchmarkLimit:         2 * time.Minute,
+		lendsToUneditedMethods: true,
+		outcomes:               make(map[string]outcome),
 	}
 }
 
@@ -209,7 +209,7 @@ func TestRestartsAreBounded(t *testing.T) {
 	}
 	binary := parseScript(text.String())
 	s := scriptedScheduler(binary)
-	s.testLimit, s.lendsToUnchanged = time.Hour, false
+	s.testLimit, s.lendsToUneditedMethods = time.Hour, false
 	if err := s.runAll(t.Context()); err != nil || len(binary.started) != 10 {
 		t.Errorf("%d processes, and %v", len(binary.started), err)
 	}

@@ -9,12 +9,13 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// withoutWantedSharing finds the copies that the change has removed because the program needs to share the bytes, as
+// withoutNeededSharing finds the copies that the change has removed because the program needs to share the bytes, as
 // when code slices a buffer and fills it afterwards. It returns uses without the uses of those copies' bytes.
 //
-// The sharing counts as needed if a test passes on the base and in the working tree, but fails when the check puts
-// back only this copy. It never counts as needed if the bytes are used after a release, such as a Put into a pool.
-func (x *Examination) withoutWantedSharing(ctx context.Context, head *build, base *lazyBase, r run, uses []use) ([]use, error) {
+// The sharing counts as needed if a test passes both before and after the change, but fails when the check puts back
+// (makes again) only this one copy. It never counts as needed if the bytes are used after a release, such as a Put
+// into a pool.
+func (x *Examination) withoutNeededSharing(ctx context.Context, head *build, base *lazyBase, r run, uses []use) ([]use, error) {
 	candidates := slices.DeleteFunc(slices.Clone(x.copies),
 		func(c *removedCopy) bool { return !c.needsSharingCheck(r, uses) })
 	tests := r.testsWith(gotree.Failed)
@@ -45,17 +46,17 @@ func (x *Examination) withoutWantedSharing(ctx context.Context, head *build, bas
 func (x *Examination) withoutHarmlessReuse(ctx context.Context, head *build, r run, uses []use) ([]use, error) {
 	var needed []use
 	if passed := r.testsWith(gotree.Passed); len(passed) > 0 && slices.ContainsFunc(uses, func(u use) bool { return u.isReleasedByTest }) {
-		without, err := head.runTests(ctx, passed, onlyCopyEnv(0))
+		withoutCopies, err := head.runTests(ctx, passed, onlyCopyEnv(0))
 		if err != nil {
 			return nil, err
 		}
-		for _, test := range without.testsWith(gotree.Failed) {
-			with, err := head.runTests(ctx, []string{test})
+		for _, test := range withoutCopies.testsWith(gotree.Failed) {
+			withCopies, err := head.runTests(ctx, []string{test})
 			if err != nil {
 				return nil, err
 			}
-			if slices.Contains(with.testsWith(gotree.Passed), test) {
-				needed = append(needed, x.usesOf(head, with)...)
+			if slices.Contains(withCopies.testsWith(gotree.Passed), test) {
+				needed = append(needed, x.usesOf(head, withCopies)...)
 			}
 		}
 	}
@@ -81,7 +82,7 @@ func passingOnBothSides(ctx context.Context, head *build, base *lazyBase, tests 
 	return r.testsWith(gotree.Passed), err
 }
 
-// needsSharingCheck reports whether withoutWantedSharing should run the tests with only c put back. That is pointless
+// needsSharingCheck reports whether withoutNeededSharing should run the tests with only c put back. That is pointless
 // if r did not put c back, or if c's bytes were used after a release. It is also pointless if the bytes have no invalid
 // use but outlive their call, because c then needs a review whatever the tests do.
 func (c *removedCopy) needsSharingCheck(r run, uses []use) bool {

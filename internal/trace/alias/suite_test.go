@@ -52,12 +52,12 @@ func BenchmarkOne(*testing.B) {}
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(b.tests, b.benchmarks, lists.Among(b.tests, b.edited), lists.Among(b.tests, b.naming))
+	got := fmt.Sprint(b.tests, b.benchmarks, lists.Among(b.tests, b.edited), lists.Among(b.tests, b.mentioningChange))
 	const want = "[TestOther TestValue TestHelper TestEdited FuzzNew ExampleT_Next] [BenchmarkOne] [TestEdited FuzzNew] [TestValue TestHelper ExampleT_Next]"
 	if got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
-	if text := string(texts[filepath.Join(c.Head.Dir, "f.go")]); b.lendsToUnchanged || !strings.Contains(text, "BorrowAlways(&p)") {
+	if text := string(texts[filepath.Join(c.Head.Dir, "f.go")]); b.lendsToUneditedMethods || !strings.Contains(text, "BorrowAlways(&p)") {
 		t.Errorf("the loan to a changed method can be turned off:\n%s", text)
 	}
 }

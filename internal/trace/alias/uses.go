@@ -9,15 +9,15 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A use is an access to invalid bytes, or a return of them. Package fence finds it by giving the program a loan, a
-// watched copy of the bytes, which ends when they stop being valid.
+// A use is an access to invalid bytes, or a return of them. To find uses, package fence gives the program a loan: a
+// copy of the bytes that it can watch. The loan ends when the bytes stop being valid.
 type use struct {
 	verdict.AliasUse
 	copy             *removedCopy // the removed copy whose bytes are used, or nil
 	isReturn         bool
 	isReleasedByTest bool // a test has itself overwritten or released the bytes; see [sources.isReleasedByTest]
 
-	isInChange bool // a changed function is on the stack where the loan was made, ended or was used
+	isInChange bool // the call stack of the loan's creation, end or use includes a changed function
 }
 
 // usesOf returns the uses that r has shown and that involve the user's own code outside of test files.
@@ -91,7 +91,7 @@ func (u use) isRedundantWith(other use) bool {
 		// buffer. Only the removed copy names the line to repair.
 		return u.isReturn || u.ID == other.ID
 	case evidence.IsKnownFromPut(u.AliasUse) && !evidence.IsKnownFromPut(other.AliasUse):
-		// In some calls the pooled buffer has outgrown its loan, so that u names only the Put. other names the Get too.
+		// The pooled buffer sometimes grows beyond its loan, and u then names only the Put. other names the Get too.
 		return u.ID == other.ID
 	}
 	// An access tells the reviewer more than a return of the same loan.
