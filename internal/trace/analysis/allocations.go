@@ -13,7 +13,7 @@ import (
 // that outlives the messages grows, or a goroutine has to wait.
 func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
 	type place struct{ site, allocator, innermostSymbol string }
-	places := make(map[place][]*Chain) // merges all callers of a place, because callers may vary between runs
+	places := make(map[place][]*Chain) // ignores the callers of a place, because they may vary between runs
 	for i := range r.Chains {
 		if c := &r.Chains[i]; c.kind() == event.Alloc && !c.Startup {
 			at := place{c.Frames[c.Site].source, c.Frames[c.allocatorIndex()].source, c.Frames[0].Symbol}
@@ -21,8 +21,9 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 		}
 	}
 	for _, chains := range places {
-		// If the place's allocations per message are not a whole number, treat the chains whose own rate is whole as a
-		// separate group, so that they still count in full.
+		// A place may allocate for every message under one caller, and only sometimes under another. So if its allocations
+		// per message are not a whole number, put the chains that do have a whole number in a group of their own, where they
+		// still count in full.
 		groups := [][]*Chain{chains}
 		if !rule.IsWholeRate(totalCount(chains) / messages) {
 			groups = [][]*Chain{nil, nil}
@@ -37,7 +38,7 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 		for _, group := range groups {
 			rate := totalCount(group) / messages
 			for _, c := range group {
-				c.setSteady(rate, messages, inlinable)
+				c.setSteadyFromGroupRate(rate, messages, inlinable)
 			}
 		}
 	}
@@ -50,8 +51,9 @@ func totalCount(chains []*Chain) (count float64) {
 	return count
 }
 
-// setSteady sets c.Steady and c.SteadyBytes. rate is the allocations per message of the group that c belongs to.
-func (c *Chain) setSteady(rate, messages float64, inlinable map[string]bool) {
+// setSteadyFromGroupRate sets c.Steady and c.SteadyBytes. rate is the allocations per message of all the chains that
+// setSteadyAllocations has grouped with c.
+func (c *Chain) setSteadyFromGroupRate(rate, messages float64, inlinable map[string]bool) {
 	share := rule.SteadyRate(rate, c.refillsPool() || c.growsContainer()) / rate
 	c.SteadyBytes = share * c.Bytes
 	if !c.isOwnAllocation(inlinable) {
@@ -82,8 +84,9 @@ func (c *Chain) growsContainer() bool {
 	})
 }
 
-// isOwnAllocation reports whether the user's own code allocates, by itself or through the standard library. It excludes
-// fixed-size allocations in functions that tracing has kept from being inlined, which might otherwise be on the stack.
+// isOwnAllocation reports whether the user's own code allocates, by itself or through the standard library. It is false
+// for a fixed-size allocation in a function listed in inlinable. Tracing keeps such a function from being inlined, so
+// without tracing the value might be on the stack.
 func (c *Chain) isOwnAllocation(inlinable map[string]bool) bool {
 	fixedSize := c.allocatorIndex() == 0 || c.Frames[0].Symbol == "runtime.newobject" || c.Frames[0].Symbol == "runtime.makeslice"
 	if fixedSize && inlinable[plainSymbol(c.Frames[c.allocatorIndex()])] {

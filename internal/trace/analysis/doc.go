@@ -1,12 +1,12 @@
-// Package analysis reads the file that a traced program wrote, and returns its runs: events by
-// call stack, and findings.
+// Package analysis reads the file that a traced program wrote, and returns its runs. A run has the counts of events,
+// such as decodes, hashes and copies, by call stack. It also has findings, which are places that do redundant work.
 //
 // Since trace format 2, messages are declared: a message is one iteration of a benchmark, or one call of the function
 // named by --per. Every count is exact. Format 1 identified buffers by their content, so its messages are inferred;
 // the files v1*.go read such traces.
 //
-// Nothing here gives a verdict, and the thresholds for start-up and steady work are in package
-// internal/evidence/rule. Package verdict turns a [Trace] into a record.
+// This package gives no verdict: package verdict turns a [Trace] into a record. The thresholds for start-up work and
+// steady allocations, both described below, are in package internal/evidence/rule.
 //
 // A chain ([Chain]) is one call stack with the totals of its events. Own code is that of the main module and of
 // modules in local directories. A cost is an allocation or a system call. A window is a period whose events the
@@ -27,9 +27,10 @@
 // # Steady allocations
 //
 // Steady allocations are those that do not depend on scheduling or garbage collection. If a source line allocates a
-// whole number of times per message, all its allocations are steady. Any other line has one steady allocation per
-// message if it allocates for nearly every message, unless it refills a pool or grows a buffer. A slice or map that
-// grows several times for each message has two. Bytes are those requested, before they are rounded to a size class.
+// whole number of times per message, all its allocations are steady. A line that allocates for nearly every message,
+// but not a whole number of times, has one steady allocation per message. That does not apply to a line that refills a
+// pool or grows a buffer. A slice or map that grows several times for each message has two steady allocations per
+// message. Their bytes are the requested sizes, before the runtime rounds them to a size class.
 //
 // # Repeats
 //

@@ -11,13 +11,15 @@ import (
 )
 
 // estimateMessages estimates the number of messages in a run that has neither a benchmark nor --per, or returns 0.
-// It marks the chains that ended before the messages, or that ran rarely, as start-up work.
+// It also sets Startup of the chains (call stacks) that last ran before the first message, or that ran rarely.
 //
-// Most stacks run once per message, so the estimate is a count shared by stacks that handle many bytes. If there are
-// several such counts, it takes the smallest, because the others come from loops.
+// Most call stacks run once per message. So it looks for stacks that ran about equally often and together handled many
+// bytes, and returns how often they ran. If several counts qualify, it takes the smallest, because the larger ones come
+// from loops.
 func estimateMessages(chains []Chain) int {
 	frequent := slices.DeleteFunc(groupChains(chains), func(g chainGroup) bool { return !rule.MayRunPerMessage(g.count) })
-	// Narrow the groups down by each preference in turn, unless that would leave none.
+	// Prefer events other than copies, then events in the user's own code, then copies that this code makes explicitly.
+	// Skip a preference that no remaining group meets.
 	for _, isPreferred := range []func(chainGroup) bool{
 		func(g chainGroup) bool { return !g.isCopy() },
 		func(g chainGroup) bool { return !g.chains[0].Library },

@@ -34,8 +34,9 @@ func (found *findings) add(f Finding, count, bytes, seconds, sameGoroutine float
 	sum.SameGoroutine += sameGoroutine
 }
 
-// findingsOf returns the redundant work of a run. repeatsWindow holds the run's counters, which are searched for
-// repeated work. It is nil if the recorder did not know where each message began, and then there is no such search.
+// findingsOf returns the redundant work of a run. It searches the counters of repeatsWindow for events that were
+// repeated on the same bytes. The caller passes nil to skip that search if the recorder did not know where each message
+// began.
 func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 	found := findings{index: make(map[Finding]int)}
 	for _, c := range r.Chains {
@@ -61,8 +62,8 @@ func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) })
 		for _, c := range repeats {
 			later, earlier := c.stack.chain, c.earlier.chain
-			if leadsOnlyTo(later, event.Verify, event.Sign, r.Chains) &&
-				leadsOnlyTo(earlier, event.Sign, event.Verify, r.Chains) {
+			if isDoneOnlyFor(later, event.Verify, event.Sign, r.Chains) &&
+				isDoneOnlyFor(earlier, event.Sign, event.Verify, r.Chains) {
 				continue // verifying a signature must redo the signer's encode and hash
 			}
 			finding := Finding{Kind: Repeated, Event: later.Event, Codec: later.Codec, Did: earlier.Event, Library: later.Library && earlier.Library}
@@ -91,10 +92,10 @@ func (f *file) findingsOf(r *Run, repeatsWindow *window) []Finding {
 	return all
 }
 
-// leadsOnlyTo reports whether c's work is done for events of kind and not for events of other, such as a hash that is
-// computed for verifying and not for signing. It finds the innermost caller in c that also appears in a chain of
-// either kind, and checks that this caller appears in no chain of kind other.
-func leadsOnlyTo(c *Chain, kind, other event.Kind, chains []Chain) bool {
+// isDoneOnlyFor reports whether c's event prepares events of the given kind and not events of kind other. An example is
+// a hash that is computed for verifying and not for signing. It finds the innermost caller in c that also appears in a
+// chain of either kind, and checks that this caller appears in no chain of kind other.
+func isDoneOnlyFor(c *Chain, kind, other event.Kind, chains []Chain) bool {
 	leadsTo := func(f Frame, k event.Kind) bool {
 		return slices.ContainsFunc(chains, func(c Chain) bool {
 			return c.kind() == k && slices.ContainsFunc(c.Frames, func(caller Frame) bool { return caller.Symbol == f.Symbol })

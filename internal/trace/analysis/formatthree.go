@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Trace format 4 counts more events than format 3, and that changes other figures too: an old event may become a part
-// of a new one, and new events may change the inferred message size, on which Chain.Steady depends. So subtracting
-// the new events would not make a run comparable with one of an earlier format. Instead the file is analyzed again,
-// without what format 3 lacked.
+// Trace format 4 counts more events than format 3, and the extra events change other figures too. An event that
+// format 3 counted may turn out to be a step of an extra event, and then no longer counts. The extra events may also
+// change the inferred message size, on which Chain.Steady depends. So subtracting them would not make a run comparable
+// with one of an earlier format. Instead the file is analyzed a second time, counting only what format 3 counted.
 
-// addFormatThree sets [Run.FormatThree] of the runs that have reached code which only format 4 counts. It alters f,
-// so f must not be used afterwards.
+// addFormatThree sets [Run.FormatThree] of each run in t whose call stacks or totals would be different in format 3.
+// It alters f, so f must not be used afterwards.
 func (f *file) addFormatThree(t *Trace) {
-	if !f.hasFormat4Work() {
+	if !f.hasFormat4Events() {
 		return
 	}
 	f.asFormat3 = true
@@ -24,16 +24,17 @@ func (f *file) addFormatThree(t *Trace) {
 		s.isExcluded = false
 	}
 	for i, old := range f.analyze().Runs {
-		if r := &t.Runs[i]; !slices.EqualFunc(r.Chains, old.Chains, isSameWork) {
+		if r := &t.Runs[i]; !slices.EqualFunc(r.Chains, old.Chains, haveSameEventSiteAndTotals) {
 			r.FormatThree = &old
 		}
 	}
 }
 
-// hasFormat4Work reports whether the file has an event that format 3 did not count, or any work inside such an event.
-func (f *file) hasFormat4Work() bool {
+// hasFormat4Events reports whether the file has an event that formats 3 and 4 count differently, or a call stack that
+// passes through a function that only format 4 counts.
+func (f *file) hasFormat4Events() bool {
 	for _, s := range f.stacks {
-		if s.variant != "" {
+		if s.formatVariant != "" {
 			return true
 		}
 	}
@@ -50,6 +51,6 @@ func (f *file) hasFormat4Work() bool {
 	return false
 }
 
-func isSameWork(a, b Chain) bool {
+func haveSameEventSiteAndTotals(a, b Chain) bool {
 	return a.Event == b.Event && a.total() == b.total() && a.Frames[a.Site] == b.Frames[b.Site]
 }

@@ -32,9 +32,9 @@ func (f *file) dropWrappingHashes() {
 	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return wraps(key[0], key[1]) })
 }
 
-// isHashByShape reports whether symbol is a method of a hash that was recognized by its methods. It tests whether
-// trace format 3 lacked the hash, so it is also true for those that instrument/events.txt lists as new in format 4,
-// such as maphash.Bytes.
+// isHashByShape reports whether symbol belongs to a type that tracing took for a hash because it has a hash's methods.
+// Only trace format 4 counts such types, and that is all that this function checks. So it is also true for the hashes
+// that instrument/events.txt lists as new in format 4, such as maphash.Bytes.
 func (f *file) isHashByShape(kind, symbol string) bool {
 	return event.Of(kind) == event.Hash && f.notes.rolesSinceFormat4[[2]string{kind, symbol}]
 }

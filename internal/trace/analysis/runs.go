@@ -25,7 +25,7 @@ func (f *file) analyze() *Trace {
 	}
 	for _, r := range f.results {
 		if last := len(r.runs) - 1; last < 0 || r.runs[last].outcome != recorder.RunSkipped {
-			t.Runs = append(t.Runs, f.iterationRun(r))
+			t.Runs = append(t.Runs, f.runOfBenchmark(r))
 		}
 	}
 	callsIndex := slices.IndexFunc(f.windowsInOrder, func(w *window) bool { return w.kind == recorder.CallsWindow })
@@ -37,7 +37,7 @@ func (f *file) analyze() *Trace {
 	case n.per != "":
 		t.Runs = []Run{{Path: Messages, Unit: Call, Invalid: n.per + ", which --per names, was never called: send the program some messages"}}
 	default:
-		t.Runs = []Run{f.undeclaredRun(f.windowsInOrder[0])}
+		t.Runs = []Run{f.runWithoutDeclaredMessages(f.windowsInOrder[0])}
 		t.Limitations = append(t.Limitations, declarationHint(t.Runs[0]))
 	}
 
@@ -72,7 +72,8 @@ func (f *file) analyze() *Trace {
 	return t
 }
 
-// scenario names the program by its package, which go build -o does not change.
+// scenario returns the value of [Run.Scenario]. It prefers the name of the main package to that of the executable,
+// because go build -o changes the latter.
 func (f *file) scenario() string {
 	pkg := strings.TrimSuffix(f.notes.command, ".test")
 	if pkg == "" || pkg == "command-line-arguments" {
@@ -89,8 +90,8 @@ func shortName(pkg string) string {
 	return path.Base(path.Dir(pkg))
 }
 
-// iterationRun returns the Run for the last call of a benchmark function, which is the call that go test reports.
-func (f *file) iterationRun(result result) Run {
+// runOfBenchmark returns the Run for the last call of a benchmark function, which is the call that go test reports.
+func (f *file) runOfBenchmark(result result) Run {
 	r := Run{Path: asWord(cmp.Or(strings.TrimPrefix(result.name, "Benchmark"), result.name)), Unit: Iteration}
 	if slices.ContainsFunc(result.runs, func(run benchmarkRun) bool { return run.outcome == recorder.RunFailed }) {
 		r.Invalid = "the benchmark failed"
@@ -101,7 +102,7 @@ func (f *file) iterationRun(result result) Run {
 		r.Invalid = "the benchmark did not finish"
 		return r
 	}
-	run, probe := result.runs[last], result.runs[0]
+	run, firstRun := result.runs[last], result.runs[0]
 	if run.iterations >= rule.FewMessages && result.timerResets >= run.iterations {
 		r.Invalid = "the benchmark resets its timer in every iteration, which discards the earlier ones: use StopTimer and StartTimer"
 		return r
@@ -110,42 +111,44 @@ func (f *file) iterationRun(result result) Run {
 	r.CPU = run.window.cpu
 	r.Chains = f.chainsOf(run.window)
 	r.Counted = f.countedEvents(run.window)
-	loopIterations := run.endClock - run.window.startClock // of the loop over b.N; 0 if it is not instrumented
+	loopIterations := run.endClock - run.window.startClock // iterations of the loop over b.N; 0 if it is not instrumented
 	repeatsWindow := run.window
 	if loopIterations+1 < run.iterations {
 		repeatsWindow = nil
 	}
 	switch {
-	case last == 0 || probe.window == nil: // b.Loop: there is no run with b.N = 1 to compare with
+	case last == 0 || firstRun.window == nil: // b.Loop: there is no run with b.N = 1 to compare with
 		r.markEarlyAsStartup(run.window.startClock, math.Inf(1))
 	case repeatsWindow != nil:
-		r.separateConstantWork(f.chainsOf(probe.window), run.window.startClock+rule.EndOfWorkerSetUp(loopIterations))
+		r.markSetUpAsStartup(f.chainsOf(firstRun.window), run.window.startClock+rule.EndOfWorkerSetUp(loopIterations))
 		r.markEarlyAsStartup(run.window.startClock, float64(r.Messages))
 	case loopIterations == 0:
-		r.separateConstantWork(f.chainsOf(probe.window), 0)
+		r.markSetUpAsStartup(f.chainsOf(firstRun.window), 0)
 	} // otherwise each iteration handles a batch of messages, and even the run with b.N = 1 has done a whole batch
 	r.setSteady(float64(r.Messages), float64(run.declaredSize))
 	r.Findings = f.findingsOf(&r, repeatsWindow)
 	return r
 }
 
-// separateConstantWork marks the work that does not grow with b.N as start-up: set-up and clean-up while the
-// benchmark's timer runs. probe has the chains of the run with b.N = 1, which go test always begins with. Set-up that
-// each worker repeats, such as a handshake, is assumed to end before the recorder's message clock is at setUpEndClock.
-func (r *Run) separateConstantWork(probe []Chain, setUpEndClock uint64) {
-	probeByKey := make(map[string]Chain)
-	for _, c := range probe {
-		probeByKey[c.key()] = c
+// markSetUpAsStartup marks the events that do not grow with b.N as start-up. They come from set-up and clean-up while
+// the benchmark's timer runs. firstRunChains are from the run with b.N = 1, which go test always begins with.
+//
+// Each worker goroutine may have its own set-up, such as a handshake. That is assumed to end before the recorder's
+// clock, which counts messages, reaches setUpEndClock.
+func (r *Run) markSetUpAsStartup(firstRunChains []Chain, setUpEndClock uint64) {
+	firstRunByKey := make(map[string]Chain)
+	for _, c := range firstRunChains {
+		firstRunByKey[c.key()] = c
 	}
 	n := float64(r.Messages)
 	for i := range len(r.Chains) {
 		c := &r.Chains[i]
-		inProbe := probeByKey[c.key()]
-		c.growsWithN = rule.Grows(inProbe.total(), c.total(), n)
-		isWorkerSetUp := c.lastClock < setUpEndClock && inProbe.Count > 0 && !c.growsWithN
-		warmUpCount := rule.WarmUpEvents(inProbe.total(), c.total(), n)
+		inFirstRun := firstRunByKey[c.key()]
+		c.growsWithN = rule.Grows(inFirstRun.total(), c.total(), n)
+		isWorkerSetUp := c.lastClock < setUpEndClock && inFirstRun.Count > 0 && !c.growsWithN
+		warmUpCount := rule.WarmUpEvents(inFirstRun.total(), c.total(), n)
 		switch {
-		case isWorkerSetUp || rule.DoesNotGrow(inProbe.total(), c.total(), n):
+		case isWorkerSetUp || rule.DoesNotGrow(inFirstRun.total(), c.total(), n):
 			c.Startup = true
 		case warmUpCount > 0:
 			setUp := *c
@@ -162,9 +165,9 @@ func (r *Run) separateConstantWork(probe []Chain, setUpEndClock uint64) {
 	}
 }
 
-// markEarlyAsStartup marks the chains that stopped running early in the run as start-up. startClock is the recorder's
-// message clock when the messages began. A chain that ended before the first message is not marked if it ran at least
-// minPreparationCount times, because it may have prepared each message in advance.
+// markEarlyAsStartup marks the chains that stopped running early in the run as start-up. startClock is the value of the
+// recorder's clock, which counts messages, when the messages began. A chain that ended before the first message is not
+// marked if it ran at least minPreparationCount times, because it may have prepared each message in advance.
 func (r *Run) markEarlyAsStartup(startClock uint64, minPreparationCount float64) {
 	for i, c := range r.Chains {
 		endedEarly := r.Messages > 1 && c.lastClock < startClock+uint64(rule.EndOfStartUp(r.Messages))
@@ -182,7 +185,7 @@ func (f *file) perCallRun(before, calls *window) Run {
 	r.markEarlyAsStartup(calls.startClock, math.Inf(1))
 	for _, c := range f.chainsOf(before) {
 		c.Startup = true
-		if !c.isCost() { // the costs of initializing packages have thousands of call stacks
+		if !c.isCost() { // omit allocations and system calls: package initialization has thousands of such stacks
 			r.Chains = append(r.Chains, c)
 		}
 	}
@@ -191,8 +194,8 @@ func (f *file) perCallRun(before, calls *window) Run {
 	return r
 }
 
-// undeclaredRun returns the run of a program that has neither a benchmark nor --per to say what one message is.
-func (f *file) undeclaredRun(process *window) Run {
+// runWithoutDeclaredMessages returns the run of a program that has neither a benchmark nor --per to say what one message is.
+func (f *file) runWithoutDeclaredMessages(process *window) Run {
 	r := Run{
 		Path: Messages, Unit: Estimate, Counted: f.countedEvents(process),
 		CPU: process.cpu, Chains: f.chainsOf(process),
@@ -201,7 +204,7 @@ func (f *file) undeclaredRun(process *window) Run {
 	if r.Estimated > 0 {
 		r.setSteady(float64(r.Estimated), 0)
 	} else {
-		r.dropEnclosing()
+		r.dropEnclosingWrappers()
 	}
 	r.Findings = f.findingsOf(&r, nil)
 	return r
