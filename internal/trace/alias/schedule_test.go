@@ -41,7 +41,7 @@ func parseScript(text string) *script {
 		} else {
 			s.tests = append(s.tests, name)
 		}
-		for trait, list := range map[string]*[]string{"edited": &s.edited, "naming": &s.mentioningChange, "hung": &s.hung} {
+		for trait, list := range map[string]*[]string{"edited": &s.edited, "naming": &s.naming, "hung": &s.hung} {
 			if slices.Contains(parts, trait) {
 				*list = append(*list, name)
 			}

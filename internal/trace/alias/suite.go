@@ -16,9 +16,9 @@ type suite struct {
 	tests      []string // including the fuzz tests, and the examples that have an output
 	benchmarks []string // only those that the user has selected
 
-	// edited lists the new or edited functions of the test files. mentioningChange lists the other functions of those
+	// edited lists the new or edited functions of the test files. naming lists the other functions of those
 	// files that mention a changed function or an edited helper. See [change.Change.TestsOfChange].
-	edited, mentioningChange []string
+	edited, naming []string
 
 	hung []string // benchmarks that reached the time limit when they were measured
 }

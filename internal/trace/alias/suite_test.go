@@ -52,7 +52,7 @@ func BenchmarkOne(*testing.B) {}
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(b.tests, b.benchmarks, lists.Among(b.tests, b.edited), lists.Among(b.tests, b.mentioningChange))
+	got := fmt.Sprint(b.tests, b.benchmarks, lists.Among(b.tests, b.edited), lists.Among(b.tests, b.naming))
 	const want = "[TestOther TestValue TestHelper TestEdited FuzzNew ExampleT_Next] [BenchmarkOne] [TestEdited FuzzNew] [TestValue TestHelper ExampleT_Next]"
 	if got != want {
 		t.Errorf("got %s\nwant %s", got, want)
