@@ -1,18 +1,20 @@
 // Package sharing finds the lines at which a change starts to share a byte slice, for example by removing a copy.
 // It reads the source and runs no test, so each of its findings is a question. Package alias looks for the answers:
-// it puts a removed copy back, runs the tests, and watches how the bytes of that copy are used. That is called a run.
+// it puts a removed copy back, runs the tests, and watches how the bytes of that copy are used.
 //
 // # The model
 //
 // The search is a field-sensitive points-to analysis with function summaries.
 //
-// [Search] builds both sides of a change, the base and the working tree, with golang.org/x/tools/go/ssa (the
-// builder), and turns each edited function into a graph of places. A place is an object, a field, or what a field
-// referred to when the function was called. An edge says that one place refers to another. Results, channels,
-// goroutines and unknown callees are places too. So is each action on bytes (a write, a copy, a refill or a Put), with
-// an edge to the bytes that it affects. A refill overwrites a buffer from its start, as r.Read(b) does; b[:0] counts
-// as one too. A call is followed by applying the callee's summary, which holds those edges of the callee that a caller
-// can observe.
+// [Search] uses golang.org/x/tools/go/ssa, the SSA builder, to build both sides of a change: the base and the working
+// tree. It then turns each edited function into a graph whose nodes are called places. A place is an object, a field,
+// or what a field referred to when the function was called. An edge says that one place refers to another. Results,
+// channels, goroutines and unknown callees are places too. To follow a call, the search applies the callee's summary,
+// which holds those edges of the callee that a caller can observe.
+//
+// Each action on bytes is also a place, with an edge to the bytes that it affects. The actions include a write, a copy,
+// a sync.Pool's Put and a refill. A refill overwrites a buffer from its start, as r.Read(b) does. The expression b[:0]
+// counts as a refill too.
 //
 // A sink is a place that bytes go to, such as a result or a field of a parameter. A flow is a path of edges from a
 // sink to some bytes. The flow's fact is a pair of strings that name the sink and the origin of the bytes. A fact has
@@ -37,7 +39,7 @@
 //	holders.go                      bytes that a function allocates and gives to several sinks
 //	rules.go                        the four rules
 //	locate.go, words.go             the line of a finding, the expression to watch, and the finding's text
-//	watches.go, traced.go           removed copies that only a run or a benchmark's trace can judge
+//	watches.go, traced.go           removed copies that only a test run or a benchmark's trace can judge
 //	tokens.go                       the calls of bufio.Scanner.Bytes
 //	print_test.go                   the flows as text
 //

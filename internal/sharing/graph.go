@@ -7,14 +7,14 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A graph is the points-to graph of one function. It holds the places (objects and fields) that each value may refer
-// to, which are called the value's targets, and the edges between those places.
+// A graph is the points-to graph of one function. Its nodes, such as objects and fields, are called places. The graph
+// holds the edges between the places, and the targets of each SSA value: the places that the value may refer to.
 type graph struct {
 	order
 	program *program
 
 	targets   map[slot][]*place
-	roots     []*place // in the order of their first use, which is the same on both sides
+	roots     []*place // the places without a parent, in order of first use, which is the same for identical code
 	rootByKey map[rootKey]*place
 	hasGrown  bool // the current pass has added a target or an edge
 
@@ -129,7 +129,8 @@ func (g *graph) addEdge(e edge) {
 	g.hasGrown = true
 }
 
-// mark adds an edge from the root of kind k to each of places. k is channel, goroutine or an action such as written.
+// mark records that the instruction at sends places on a channel, passes them to a goroutine, or does an action such as
+// a write to them. k says which. The record is an edge from the root of kind k to each of places.
 func (g *graph) mark(k kind, places []*place, at ssa.Instruction) {
 	g.addToSink(rootKey{kind: k}, places, at)
 }
@@ -164,8 +165,8 @@ func (g *graph) load(from []*place, t types.Type, at ssa.Instruction) (places []
 		for _, e := range edges {
 			places = append(places, e.to)
 		}
-		// Memory that the function did not allocate had content on entry, which the child pointee represents. Strings are
-		// left out, because they are assumed to be immutable.
+		// Memory that the function did not allocate already had content when the function was called. The child named
+		// pointee stands for that content. Strings are left out, because they are assumed to be immutable.
 		if isUntouched && p.kind != allocated && p.depth() < maxDepth && !isString(t) {
 			places = append(places, p.child(pointee).recordType(t))
 		}

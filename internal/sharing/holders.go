@@ -8,8 +8,9 @@ import (
 )
 
 // This file finds bytes that a function allocates and then gives to several holders, such as two channels or two
-// fields. Such bytes keep the origin private, because they came from nobody else, but each holder sees what the others
-// write. Each flow of the bytes leads to one holder, which is called the flow's sink:
+// fields. Each holder then sees what the others write. The bytes still count as private, the origin of bytes that the
+// function allocates, because they came from nobody else. A flow is the path of the bytes to one holder, and that holder
+// is the flow's sink. The following code has two flows:
 //
 //	p := make([]byte, n)
 //	a <- p
@@ -42,8 +43,9 @@ func (w flow) sharesBytesWith(other flow) bool {
 		switch {
 		case a == b:
 		case a.at == b.at:
-			// One instruction adds both edges. A select does not share the bytes, because it runs only one case. Nor does
-			// the call that produced them count: the graph merges all buffers that a callee allocates, so they may differ.
+			// One instruction adds both edges. If it is a select, the bytes are not shared, because only one case runs. If
+			// it is the call that produced the bytes, the holders may have different buffers, because the graph merges all
+			// buffers that a callee allocates into one.
 			_, isSelect := a.at.(*ssa.Select)
 			return a.from != b.from && a.at != producer && !isSelect
 		case a.from == b.from && a.from.kind.isMemory() && !a.from.isElement(): // one variable, set twice
@@ -105,8 +107,9 @@ func (x *comparison) valuesOfOtherHolders(w flow) (values []Value) {
 		if mention == nil || otherMention == nil || x.after.mayFillAfter(otherMention, w) {
 			continue
 		}
-		// Package alias treats a write through one inserted copy as invalidating all of the other copy. That would be wrong
-		// for holders of different parts of the buffer, so both must get the same value or the same expression.
+		// Package alias treats a write through one inserted copy as invalidating all of the other copy. That would be
+		// wrong if the holders had different parts of the buffer. So require that both holders get the same SSA value or
+		// the same expression.
 		if mention.X == otherMention.X || types.ExprString(mention.Expr) == types.ExprString(otherMention.Expr) {
 			values = append(values, value)
 		}
@@ -117,7 +120,7 @@ func (x *comparison) valuesOfOtherHolders(w flow) (values []Value) {
 // mentionNearestSink returns the mention of the bytes that is nearest to the sink of a flow and can be copied, or
 // nil. A mention is an [ssa.DebugRef], which ties a value to an expression in the source.
 func (v *version) mentionNearestSink(w flow) (*ssa.DebugRef, Value) {
-	for _, step := range v.steps(w) {
+	for _, step := range v.stepsOf(w) {
 		if mention, ok := step.(*ssa.DebugRef); ok && slices.Contains(w.graph.pointsTo(mention.X), w.bytes()) {
 			if value, ok := v.copyableValue(mention); ok {
 				return mention, value

@@ -14,8 +14,9 @@ import (
 //
 //	for _, part := range bytes.Split(b, comma) {  =>  for part := range bytes.SplitSeq(b, comma) {
 
-// inlineLoopBodies rewrites a type-checked file so that the builder treats each iterator as a map. The result is
-// not valid Go, but has the control flow of the source:
+// inlineLoopBodies keeps the body of each loop over an iterator in the enclosing function. To do so, it rewrites the
+// type-checked file so that the SSA builder treats the iterator as a map. The result is not valid Go, but has the
+// control flow of the source:
 //
 //	for k, v := range seq {  =>  for k, v := range seq.(map[K]V) {
 func inlineLoopBodies(file *ast.File, info *types.Info) {

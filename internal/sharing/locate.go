@@ -8,12 +8,14 @@ import (
 )
 
 // This file finds the line of a finding, and the expression at which package alias can put a removed copy back. To do
-// so, it walks back from the sink of a flow (where the bytes end up, such as a result) to where they came from.
-// It relies on mentions. A mention is an [ssa.DebugRef], which ties a value to an expression in the source. In debug
-// mode, the SSA builder adds one after each expression and each assignment.
+// so, it follows the bytes backward, from where they end up to where they came from.
+//
+// A flow is such a path of some bytes, and its sink is where they end up, such as a result. The steps of a flow are the
+// instructions along the path. A mention is an [ssa.DebugRef], which ties a value to an expression in the source. In
+// debug mode, the SSA builder adds one after each expression and each assignment.
 
 func (x *comparison) findingOf(m match) Finding {
-	steps := x.after.steps(m.flow)
+	steps := x.after.stepsOf(m.flow)
 	f := x.after.describe(m.flow)
 	f.Function = x.After
 	f.Line = x.findingLine(steps)
@@ -34,8 +36,8 @@ func (x *comparison) findingOf(m match) Finding {
 
 // wasCopied reports whether the base copied the bytes of a flow.
 func (x *comparison) wasCopied(w flow) bool {
-	// All bytes that the function allocates have the same origin, so any copy of such bytes in the base would match.
-	// Require that a copy is gone.
+	// All bytes that the function allocates have the same origin, so the counts do not show which of them the base
+	// copied. For such bytes, require that the change has removed a copy.
 	if w.bytes().kind == allocated {
 		return x.countFell(fact{private, copySink})
 	}
@@ -44,7 +46,7 @@ func (x *comparison) wasCopied(w flow) bool {
 
 // isOnNewLine reports whether the bytes of a flow pass through a line that the change adds.
 func (x *comparison) isOnNewLine(w flow) bool {
-	return slices.ContainsFunc(x.after.steps(w), func(step ssa.Instruction) bool {
+	return slices.ContainsFunc(x.after.stepsOf(w), func(step ssa.Instruction) bool {
 		line := x.after.lineOf(step)
 		return line != 0 && x.IsNew(line)
 	})
@@ -183,9 +185,9 @@ func (v *version) endOfStatement(i ssa.Instruction) []int {
 	return nil
 }
 
-// steps returns the instructions and mentions that bring the bytes of w to its sink. It starts with the instructions
+// stepsOf returns the instructions and mentions that bring the bytes of w to its sink. It starts with the instructions
 // of w.path, from the last edge to the first. After those come the earlier instructions that supply their operands.
-func (v *version) steps(w flow) (steps []ssa.Instruction) {
+func (v *version) stepsOf(w flow) (steps []ssa.Instruction) {
 	add := func(i ssa.Instruction) {
 		if !slices.Contains(steps, i) {
 			steps = append(steps, i)
@@ -249,8 +251,8 @@ func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 	return values
 }
 
-// mentionsFor returns the mention of value that the instruction user reads, followed by the earlier mentions that
-// lead to that one through assignments. For the send below, it returns the c in the send, then the c and b in c := b:
+// mentionsFor returns the mention of value that the instruction user reads. It then follows assignments backward, and
+// appends the mentions in them. For the send below, it returns the c in the send, then the c and the b in c := b:
 //
 //	c := b
 //	log(b)
@@ -272,8 +274,8 @@ func (v *version) mentionsFor(g *graph, value ssa.Value, user ssa.Instruction) (
 	return chain
 }
 
-// lastMention returns the latest mention of value that accept approves and that runs on every path to the instruction
-// before. It returns nil if there is none.
+// lastMention returns the latest mention of value for which accept is true, or nil. It considers only the mentions
+// that dominate before, which means that they run on every path to that instruction.
 func (g *graph) lastMention(value ssa.Value, before ssa.Instruction, accept func(*ssa.DebugRef) bool) (last *ssa.DebugRef) {
 	if value.Referrers() == nil {
 		return nil
@@ -294,8 +296,8 @@ func (v *version) isFieldName(mention *ssa.DebugRef) bool {
 	return ok && selector.Sel == mention.Expr
 }
 
-// isUsedByEarlierExpr reports whether mention is an operand of an expression that is evaluated before user. In
-// return b, len(b), that holds for the second b, which is therefore not the b that is returned.
+// isUsedByEarlierExpr reports whether mention is an operand of an expression that is evaluated before the instruction
+// user. For example, in "return b, len(b)" the second b is an operand of len, so it is not the b that is returned.
 func (v *version) isUsedByEarlierExpr(g *graph, mention *ssa.DebugRef, user ssa.Instruction) bool {
 	parent := v.parent(mention.Expr)
 	switch parent.(type) {

@@ -21,7 +21,7 @@ const (
 	foreign  // from a channel, or from a callee whose code the search cannot read
 	callback // an argument that other code passes to a function literal, or a value that an iterator yields
 
-	// These kinds are the sinks (destinations of bytes) that are not memory. A sink has an edge to the bytes it gets.
+	// These kinds are destinations of bytes, or sinks, other than memory. A sink has an edge to the bytes that it gets.
 	result
 	channel
 	goroutine
@@ -54,7 +54,7 @@ const (
 type place struct {
 	kind     kind
 	parent   *place          // nil for a root
-	name     string          // the name of the root or field, or else the constant pointee
+	name     string          // the name of the root or field; for what a field referred to, the constant pointee
 	field    *types.Var      // nil unless the place is a declared field
 	index    int             // the position of a parameter or a result
 	producer ssa.Instruction // the instruction that allocates or obtains a root, if any
@@ -67,15 +67,16 @@ type place struct {
 	edges    []*edge
 }
 
-// pointee is the name of the child for the memory that its parent referred to when the function was called.
+// pointee is the name of a special child place. That child stands for the memory that its parent referred to when the
+// function was called.
 const pointee = "*"
 
-// An edge says that the place from refers to the place to, once the instruction at has run.
+// An edge says that one place refers to another: e.from refers to e.to once the instruction e.at has run.
 type edge struct {
 	from, to *place // to is nil if replaces is set
 	at       ssa.Instruction
 	replaces bool // the instruction overwrites from, so the earlier edges of from no longer hold
-	repeats  int  // the number of additional edges in a callee, with the same from and to, that were merged into this one
+	repeats  int  // how many more edges with the same from and to a callee had; its summary merges them into this one
 }
 
 // child returns the child of p with a name, and creates it on first use.

@@ -6,17 +6,19 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// A rule is a reason to report a flow. A flow says that bytes of some origin go to a sink, such as a result or a field,
-// and its fact is that pair of origin and sink. The rules compare how often each fact occurs before and after the
-// change. Bytes are private if the function allocates them and nothing else can reach them. ruleFor explains each rule.
+// A rule is a reason to report a flow. The method ruleFor explains each rule with an example.
+//
+// A flow says that bytes of some origin go to a sink, such as a result or a field. That pair of origin and sink is the
+// flow's fact. The rules compare how often each fact occurs before and after the change. Bytes are private if the
+// function allocates them and nothing else can reach them.
 type rule int
 
 const (
-	noRule rule = iota
-	copyRule
-	ownRule
-	hazardRule
-	contractRule
+	noRule       rule = iota
+	copyRule          // a copy is gone
+	ownRule           // shared bytes go where the base used the function's own (private) bytes
+	hazardRule        // something new invalidates the bytes, such as a Put into a pool
+	contractRule      // the function starts to keep, return or change a parameter, which its callers may not expect
 )
 
 // A match is a flow of the working tree to which a rule applies.
@@ -79,9 +81,9 @@ func (x *comparison) ruleFor(w flow, isOldHazard map[hazardousFact]bool) rule {
 		return noRule
 	}
 	before := x.before.tally
-	// For a write, a drop in the count of writes to private bytes means nothing, because every copy is such a write.
-	// So a write is no finding if the base wrote the same bytes at least as often. For bytes other than a parameter,
-	// such as a field that serves as a scratch buffer, one write in the base is enough.
+	// Every copy is a write to private bytes, so fewer such writes say nothing about whether this write is new. Look at
+	// the writes to the same bytes instead. A write to a parameter is no finding if the base wrote to it at least as
+	// often. A write to other bytes, such as a scratch buffer in a field, is no finding if the base wrote to them at all.
 	if w.kind() == written && before[w.fact] > 0 && (!x.countRose(w.fact) || !w.graph.isPlainParameter(w.bytes())) {
 		return noRule
 	}
@@ -100,7 +102,7 @@ func (x *comparison) ruleFor(w flow, isOldHazard map[hazardousFact]bool) rule {
 	//
 	//	b := make([]byte, n)  =>  b := r.scratch[:n]
 	//	out <- b                  out <- b
-	case isNew && (lostPrivate || hadOnlyPrivate) && !w.onlyFills():
+	case isNew && (lostPrivate || hadOnlyPrivate) && !w.onlyFillsBuffer():
 		return ownRule
 
 	// The bytes have a new hazard: they go back to a pool, are overwritten, or are valid only during a call. This rule
@@ -126,10 +128,10 @@ func (x *comparison) countRose(f fact) bool { return x.after.tally[f] > x.before
 
 func (x *comparison) countFell(f fact) bool { return x.after.tally[f] < x.before.tally[f] }
 
-// onlyFills reports whether w is a write to a buffer, or the return of a parameter that the function has written to:
+// onlyFillsBuffer reports whether w is a write to a buffer, or the return of a parameter that the function has written to:
 //
 //	func Encode(dst []byte) []byte { return append(dst, 1) }
-func (w flow) onlyFills() bool {
+func (w flow) onlyFillsBuffer() bool {
 	isFilled := slices.ContainsFunc(w.graph.marked(written), func(e *edge) bool { return e.to == w.bytes() })
 	returnsInput := w.kind() == result && w.graph.isPlainParameter(w.bytes())
 	return w.kind() == written || (returnsInput && isFilled)
@@ -240,14 +242,14 @@ func functionRunBy(i ssa.Instruction) (fn *ssa.Function) {
 // runsEditedFunction reports whether an instruction runs an edited function, or a literal in one.
 func (p *program) runsEditedFunction(i ssa.Instruction) bool { return p.isEdited[functionRunBy(i)] }
 
-// repeatsCallee reports whether m is redundant, because a callee has a match for the same cause. Below, a copy was
+// isReportedInCallee reports whether m is redundant, because a callee has a match for the same cause. Below, a copy was
 // removed from body, so only body gets a finding:
 //
 //	func body(b []byte) []byte { return b[4:] }
 //	func Parse(b []byte) []byte { return body(b) }
-func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
+func (x *comparison) isReportedInCallee(m match, all []*comparison) bool {
 	hasLostOwnCopy := x.countFell(fact{m.origin, ownCopySink})
-	for _, step := range x.after.steps(m.flow) {
+	for _, step := range x.after.stepsOf(m.flow) {
 		callee := functionRunBy(step)
 		if callee == nil || callee == m.graph.fn {
 			continue
@@ -258,8 +260,8 @@ func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
 		isCallInCallee := m.kind() == argument && m.at() == step
 		for _, other := range all {
 			for _, calleeMatch := range other.matches {
-				// Package alias can dismiss a match whose sink is a call. So such a match in the callee must not suppress
-				// a caller's match with another sink, such as the goroutine here:
+				// If a match only passes the bytes to a call, package alias may drop it after the test run. So such a match
+				// in the callee must not suppress the caller's match with another sink, such as the goroutine here:
 				//
 				//	go func() { handle(p) }()
 				if calleeMatch.kind() == argument && !isCallInCallee {

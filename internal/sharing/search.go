@@ -21,22 +21,23 @@ type Finding struct {
 
 	IsUnsearched bool // the finding only says that the function could not be searched
 
-	// Values are the expressions at which package alias can put a copy back. There are none unless the base had a copy
-	// or a buffer of its own there. So if such a value is used after it has become invalid, the change is the cause.
+	// Values are the positions of the expressions at which package alias can put a copy back for its test run. An
+	// expression is listed only if the base had a copy or a buffer of its own there. So if the test run uses the bytes
+	// of such an expression after they have become invalid, the change is the cause.
 	Values  []Value
-	IsReuse bool // at Values, the base had a buffer of its own rather than a copy
+	IsReuse bool // the change reuses a buffer: at Values, the base had a buffer of its own rather than a copy
 
 	// CallEnds is set if Review is [UnlessOnlyRead]. It holds the file offset of the end of each statement that passes
-	// the bytes to a call. A call after which no statement can be inserted, as in return f(b), has no entry, and the
-	// end of the function is used for it.
+	// the bytes to a call. If no statement can be inserted after the call, as in return f(b), the call has no entry,
+	// and the end of the function is used instead.
 	CallEnds []int
 
 	clause       string // see Clause
 	invalidation invalidation
 }
 
-// A Review says when a finding needs a reviewer. It applies if package alias, which runs the tests with the copy put
-// back, has seen no use of invalid bytes.
+// A Review says under which condition a person has to review a finding. Package alias first runs the tests with the
+// removed copy put back. The condition applies only if that run shows no use of invalid bytes.
 type Review int
 
 const (
@@ -48,16 +49,17 @@ const (
 	// IfKeptOrWritten is for a removed copy of shared bytes, where the source shows no new use that would matter. The
 	// finding needs a reviewer if a test run shows that the bytes are kept or written.
 	IfKeptOrWritten
-	// Never is for a removed copy of a string or of bytes that the function has allocated.
+	// Never is for a removed copy of a string, or of bytes that the function has allocated. It needs no reviewer.
 	Never
 )
 
-// A Value identifies an expression by its byte offsets in a source file.
+// A Value is the position of an expression in a source file, as a range of byte offsets. Despite its name, it holds no
+// run-time value: the expression is the text file[Start:End].
 type Value struct {
 	Start, End int
 
-	// If AssignedAt is not 0, the expression is a variable that gets one of several results of a call,
-	// and AssignedAt is the offset of the end of that statement.
+	// AssignedAt is 0 unless the expression is a variable that gets one of several results of a call, such as line in
+	// line, err := r.ReadSlice('\n'). Then AssignedAt is the offset of the end of that assignment.
 	AssignedAt int
 }
 
@@ -65,14 +67,14 @@ func (v Value) contains(other Value) bool { return v.Start <= other.Start && oth
 
 func (v Value) overlaps(other Value) bool { return v.Start < other.End && other.Start < v.End }
 
-// Traces lists the lines of the base's edited functions that copy or decode less after the change, according to the
-// traces of the benchmarks.
+// Traces lists the lines that, according to the traces of the benchmarks, copy or decode less after the change. The
+// lines are those of the edited functions in the base.
 type Traces struct{ FewerCopies, FewerDecodes []change.Line }
 
 // A Result is what [Search] has found.
 type Result struct {
 	Findings           []Finding // ordered by package and position
-	Tokens, BaseTokens Tokens    // for the working tree and for the base
+	Tokens, BaseTokens Tokens    // the calls of Scanner.Bytes in the working tree and in the base
 }
 
 // Search compares the base and the working tree of c, and returns the lines that may newly share bytes. A changed
@@ -87,10 +89,10 @@ func Search(ctx context.Context, c *change.Change, traces Traces) (Result, error
 		if crash == nil {
 			return result, ctx.Err()
 		}
-		if p.current == nil || crashes[p.current.key] != nil {
+		if p.currentUnit == nil || crashes[p.currentUnit.key] != nil {
 			return Result{Findings: unsearchedChange(c, crash)}, ctx.Err()
 		}
-		crashes[p.current.key] = cmp.Or(p.current.err, crash)
+		crashes[p.currentUnit.key] = cmp.Or(p.currentUnit.err, crash)
 	}
 }
 
@@ -101,7 +103,7 @@ func (p *program) trySearch(ctx context.Context, traces Traces) (r Result, crash
 		}
 	}()
 	r.Findings, _ = p.search(ctx, traces)
-	p.addTokens(ctx, &r)
+	p.addScannerBytesCalls(ctx, &r)
 	return r, nil
 }
 
@@ -125,7 +127,7 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 	}
 	all = slices.Concat(packages...)
 	for _, x := range all {
-		p.current = x.after.unit
+		p.currentUnit = x.after.unit
 		x.addFindings(all)
 		x.addWatches()
 	}
@@ -219,14 +221,15 @@ func (x *comparison) addFindings(all []*comparison) {
 	matches := slices.Clone(x.matches)
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.priority(), a.priority()) })
 	for _, m := range matches {
-		// The rules only count facts, so when a new flow matches, an old flow with the same fact matches too. Likewise,
-		// when bytes get a second holder, the old flow to their first holder matches. Skip such old flows.
+		// The rules count facts, which are pairs of an origin and a destination of bytes and have no line. So if the
+		// change adds a flow of bytes that matches a rule, an old flow with the same fact matches too. Likewise, if the
+		// change gives bytes to a second destination, the old flow to their first one matches. Skip such old flows.
 		isNewCounterpart := func(other match) bool {
 			isOtherHolder := m.hasOtherHolder && m.sharesBytesWith(other.flow)
 			return (other.fact == m.fact || isOtherHolder) && x.isOnNewLine(other.flow)
 		}
 		isOldFlow := !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewCounterpart)
-		if isOldFlow || x.repeatsCallee(m, all) {
+		if isOldFlow || x.isReportedInCallee(m, all) {
 			continue
 		}
 		found := x.findingOf(m)

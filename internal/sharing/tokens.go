@@ -6,27 +6,34 @@ import (
 	"go/types"
 )
 
-// Tokens lists the calls of (*bufio.Scanner).Bytes, by file name. Package alias needs the list because it has no type
-// information, and so cannot tell these calls from those of other methods named Bytes.
+// Tokens maps a file name to the positions of the calls of (*bufio.Scanner).Bytes in that file. The name comes from
+// package bufio, which calls the result of Bytes a token; it has nothing to do with Go's lexical tokens. Each [Value]
+// is the range of byte offsets that one call expression covers.
+//
+// Package alias, which instruments these calls for its test runs, needs the list because it has no type information.
+// It cannot tell them from the calls of other methods named Bytes.
 type Tokens map[string][]Value
 
-// addTokens lists in r the calls of Scanner.Bytes in the packages that have been searched. If a package has any in the
-// working tree, the calls in its base version are listed too. Package alias then reports a bug that the base already
-// had at the same call on both sides.
-func (p *program) addTokens(ctx context.Context, r *Result) {
+// addScannerBytesCalls sets r.Tokens to the calls of Scanner.Bytes in the searched packages of the working tree. For
+// each package that has such a call, it also adds the calls in the base's version of the package to r.BaseTokens.
+//
+// Package alias needs both lists to recognize a bug that the base already had. With the calls instrumented in both
+// versions, it reports such a bug at the same call in each.
+func (p *program) addScannerBytesCalls(ctx context.Context, r *Result) {
 	r.Tokens, r.BaseTokens = make(Tokens), make(Tokens)
 	for _, changed := range p.change.Packages {
 		head := p.loaded[packageID{p.change.Head, changed.ImportPath}]
 		former := changed.Former.Package
-		hasCalls := p.listTokens(head, r.Tokens)
+		hasCalls := p.collectScannerBytesCalls(head, r.Tokens)
 		if hasCalls && former != nil {
-			p.listTokens(p.load(ctx, p.change.Base, former.ImportPath), r.BaseTokens)
+			p.collectScannerBytesCalls(p.load(ctx, p.change.Base, former.ImportPath), r.BaseTokens)
 		}
 	}
 }
 
-// listTokens adds the calls of Scanner.Bytes in u, which may be nil, and reports whether there are any.
-func (p *program) listTokens(u *unit, into Tokens) (found bool) {
+// collectScannerBytesCalls adds the calls of Scanner.Bytes in the package u to into, and reports whether it found any.
+// u may be nil.
+func (p *program) collectScannerBytesCalls(u *unit, into Tokens) (found bool) {
 	if u == nil || u.info == nil {
 		return false
 	}

@@ -9,9 +9,9 @@ import (
 // This file adds findings that rest on the traces of benchmarks: the traces show that a line of the base copies or
 // decodes less after the change, and the source does not show why.
 
-// applyTraces records in x those lines of traces that lie in the base's version of the function. If the change has
-// removed a line that is among traces.FewerCopies, the calls of unknown functions on that line are taken to be
-// copies. The rules in rules.go then treat this as a removed copy:
+// applyTraces sets x.fewerCopies and x.fewerDecodes to the lines in traces that belong to the base's version of the
+// function. If the change has removed one of the lines that copy less, applyTraces assumes that the calls of unknown
+// functions on that line made the copies. The rules in rules.go then treat the following edit as a removed copy:
 //
 //	return store.Detach(b)  =>  return b
 func (x *comparison) applyTraces(traces Traces) {
@@ -58,7 +58,7 @@ func addTraceFindings(all []*comparison) {
 		x.addFewerDecodes()
 		for _, baseLine := range x.fewerCopies {
 			if _, _, isGone := x.Replacement(baseLine); isGone && !x.needsReview() && x.isUnexplained(baseLine) {
-				x.addQuestion(baseLine, clause, question)
+				x.addFindingNear(baseLine, clause, question)
 			}
 		}
 		hasLostCopy := len(x.fewerCopies) > 0 && x.after.countCopies() < x.before.countCopies()
@@ -71,13 +71,14 @@ func addTraceFindings(all []*comparison) {
 	// a finding only if nothing else was found.
 	for _, x := range all {
 		if i := slices.IndexFunc(x.fewerCopies, x.isUnexplained); i >= 0 {
-			x.addQuestion(x.fewerCopies[i], clause, question)
+			x.addFindingNear(x.fewerCopies[i], clause, question)
 			return
 		}
 	}
 }
 
-// needsReview reports whether x has a finding that goes to a reviewer by default: one with Always or UnlessOnlyRead.
+// needsReview reports whether x has a finding whose Review is Always or UnlessOnlyRead. Such a finding goes to a
+// reviewer by default.
 func (x *comparison) needsReview() bool {
 	return slices.ContainsFunc(x.findings, func(f Finding) bool { return f.Review <= UnlessOnlyRead })
 }
@@ -100,8 +101,8 @@ func (x *comparison) isUnexplained(baseLine int) bool {
 	return false
 }
 
-// onlyLostAdjacentCopy reports whether call, a call in the base, is still made after the change, and the change has
-// only removed a separate copy from the same line:
+// onlyLostAdjacentCopy reports whether the change keeps the base's call, and has only removed a separate copy from
+// the same line. Below, call is the call of Sum256:
 //
 //	sum = sha256.Sum256(bytes.Clone(p))  =>  sum = sha256.Sum256(p)
 func (x *comparison) onlyLostAdjacentCopy(call ssa.CallInstruction) bool {
@@ -129,7 +130,8 @@ func (v *version) copiesAt(call ssa.Instruction) bool {
 	return slices.ContainsFunc(v.flows, func(w flow) bool { return w.kind() == copied && w.at() == call })
 }
 
-// addFewerDecodes adds a finding if the function decodes less, because it may use a message that other code holds too:
+// addFewerDecodes adds a finding if the traces show that the function decodes less. The function may have stopped
+// decoding a message of its own, and use one that other code holds too:
 //
 //	to <- parse(m.Data)  =>  to <- m.Decoded
 func (x *comparison) addFewerDecodes() {
@@ -137,14 +139,14 @@ func (x *comparison) addFewerDecodes() {
 		first, end, isGone := x.Replacement(baseLine)
 		covers := func(f Finding) bool { return f.Review == Always && (!isGone || (first <= f.Line && f.Line <= end)) }
 		if !slices.ContainsFunc(x.findings, covers) {
-			x.addQuestion(baseLine, "no longer decodes a message of its own", "Who else holds the one that it now uses, and does anyone modify it?")
+			x.addFindingNear(baseLine, "no longer decodes a message of its own", "Who else holds the one that it now uses, and does anyone modify it?")
 			return
 		}
 	}
 }
 
-// addQuestion adds a finding without Values, at the edited line of the working tree that is nearest to baseLine.
-func (x *comparison) addQuestion(baseLine int, clause, question string) {
+// addFindingNear adds a finding without Values, at the edited line of the working tree that is nearest to baseLine.
+func (x *comparison) addFindingNear(baseLine int, clause, question string) {
 	line, _, isGone := x.Replacement(baseLine)
 	if isGone {
 		line = x.CodeFrom(line)

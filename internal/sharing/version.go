@@ -47,7 +47,7 @@ func (p *program) versionOf(ctx context.Context, t *gotree.Tree, f *change.Funct
 	v.node = v.findDeclaration()
 	switch node := v.node.(type) {
 	case *ast.FuncDecl:
-		if err := p.omitted[node.Name.Pos()]; err != nil {
+		if err := p.droppedBodies[node.Name.Pos()]; err != nil {
 			return nil, err
 		}
 		if object, ok := v.unit.info.Defs[node.Name].(*types.Func); ok {
@@ -105,7 +105,7 @@ func (v *version) addSSAFunc(fn *ssa.Function) {
 
 // computeFlows sets graphs, flows and tally.
 func (v *version) computeFlows() {
-	v.program.current = v.unit
+	v.program.currentUnit = v.unit
 	for _, fn := range v.ssaFuncs {
 		g := v.program.graphOf(fn)
 		v.graphs = append(v.graphs, g)
@@ -149,7 +149,7 @@ func (v *version) offset(at token.Pos) int {
 	return start + position.Column - 1
 }
 
-// span returns where a node is in the function's file. It fails for a node that cgo has added.
+// span returns the range of byte offsets that n covers in the function's file. ok is false if cgo has added n.
 func (v *version) span(n ast.Node) (_ Value, ok bool) {
 	span := Value{Start: v.offset(n.Pos()), End: v.offset(n.End())}
 	file := v.function.File

@@ -18,7 +18,8 @@ import (
 //	store("b")                     store("b")
 //	return string(old)             return string(old)
 //
-// A mention is an [ssa.DebugRef], which ties an SSA value to an expression in the source.
+// A mention is an [ssa.DebugRef], which ties an SSA value to an expression in the source. A place is an object or a
+// field in the points-to graph.
 
 // addWatches adds to x's findings the expressions of the working tree that have replaced a copy of the same bytes.
 func (x *comparison) addWatches() {
@@ -49,14 +50,14 @@ func (x *comparison) addWatches() {
 	}
 }
 
-// watchLines watches the outermost expressions on the lines [first, end) that refer to the bytes that the base copied.
-// isSource reports whether a place is those bytes. If the range is empty, because the copy's line was deleted and not
-// replaced, watchLines uses the next line that has such an expression.
+// watchLines calls watch for the outermost expressions on the lines [first, end) that refer to the bytes that the base
+// copied. isSource reports whether a place holds those bytes. The range is empty if the change deleted the line of the
+// copy without replacing it. watchLines then uses the next line that has such an expression.
 func (x *comparison) watchLines(g *graph, first, end int, isSource func(*place) bool) {
 	mentions := x.after.copyableMentions(g, first, isSource)
 	if first == end {
 		mentions = slices.DeleteFunc(mentions, func(m *ssa.DebugRef) bool {
-			return !x.IsNew(x.after.lineOf(m)) && !x.before.hasNewBytesIn(m.Expr)
+			return !x.IsNew(x.after.lineOf(m)) && !x.before.hasAllocatedBytesIn(m.Expr)
 		})
 		if len(mentions) > 0 {
 			end = x.after.lineOf(mentions[0]) + 1
@@ -69,9 +70,9 @@ func (x *comparison) watchLines(g *graph, first, end int, isSource func(*place) 
 	}
 }
 
-// hasNewBytesIn reports whether v has an expression with the same text as e that refers to newly allocated bytes,
+// hasAllocatedBytesIn reports whether v has an expression with the same text as e that refers to newly allocated bytes,
 // as b does after b = bytes.Clone(b).
-func (v *version) hasNewBytesIn(e ast.Expr) bool {
+func (v *version) hasAllocatedBytesIn(e ast.Expr) bool {
 	for _, g := range v.graphs {
 		for _, m := range g.mentions() {
 			isNewBytes := slices.ContainsFunc(g.pointsTo(m.X), func(p *place) bool { return p.kind == allocated && p.isBytes })
@@ -83,13 +84,13 @@ func (v *version) hasNewBytesIn(e ast.Expr) bool {
 	return false
 }
 
-// wasSharedBefore reports whether the bytes of mention go on to a destination, such as a result or a call, that
-// already got them in the base. No copy may be put back there: it would blame the change for a bug that the base had
-// too, or a call that should fill the buffer would fill the copy.
+// wasSharedBefore reports whether the bytes of mention go on to a destination that already got them in the base, such
+// as a result or a call. No copy may be put back at such a mention, for two reasons. The test run would blame the change
+// for a bug that the base had too. And a call that is meant to fill the buffer would fill the copy instead.
 func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 	for _, w := range x.after.flows {
 		isShared := w.kind() == argument || (!w.kind().isAction() && w.origin != private)
-		if isShared && !x.countRose(w.fact) && slices.Contains(x.after.steps(w), ssa.Instruction(mention)) {
+		if isShared && !x.countRose(w.fact) && slices.Contains(x.after.stepsOf(w), ssa.Instruction(mention)) {
 			return true
 		}
 	}
@@ -118,8 +119,8 @@ func (v *version) countCopies() int {
 	return len(copying)
 }
 
-// copyableMentions returns the mentions, from firstLine on, that refer to a place for which isSource is true and at
-// which a copy can be put back. They are sorted by line.
+// copyableMentions returns the mentions at which a copy can be put back, sorted by line. It considers only mentions
+// on or after firstLine that refer to a place for which isSource is true.
 func (v *version) copyableMentions(g *graph, firstLine int, isSource func(*place) bool) (found []*ssa.DebugRef) {
 	for _, m := range g.mentions() {
 		if v.lineOf(m) < firstLine || !slices.ContainsFunc(g.pointsTo(m.X), isSource) {
