@@ -185,7 +185,8 @@ func (f *file) perCallRun(before, calls *window) Run {
 	r.markEarlyAsStartup(calls.startClock, math.Inf(1))
 	for _, c := range f.chainsOf(before) {
 		c.Startup = true
-		if !c.isCost() { // omit allocations and system calls: package initialization has thousands of such stacks
+		// Leave out allocations and system calls, for which package initialization has thousands of call stacks.
+		if !c.isCost() {
 			r.Chains = append(r.Chains, c)
 		}
 	}
