@@ -102,7 +102,8 @@ func (f *file) runOfBenchmark(result result) Run {
 		r.Invalid = "the benchmark did not finish"
 		return r
 	}
-	run, firstRun := result.runs[last], result.runs[0]
+	run := result.runs[last]
+	firstRun := result.runs[0]
 	if run.iterations >= rule.FewMessages && result.timerResets >= run.iterations {
 		r.Invalid = "the benchmark resets its timer in every iteration, which discards the earlier ones: use StopTimer and StartTimer"
 		return r
