@@ -5,8 +5,9 @@ import (
 	"unsafe"
 )
 
-// Borrow is [BorrowAlways] for a method that the change has not touched, and does nothing if skipsUnchangedLoans is
-// set. The switch exists because a loan has no spare capacity, and a working program may depend on cap(*p).
+// Borrow is like [BorrowAlways], but is called by methods that the change under test has not touched. It does nothing
+// if skipsUnchangedLoans is set. That option exists because the copy that replaces *p has no spare capacity, and a
+// correct program may depend on cap(*p).
 func Borrow(p *[]byte) (start uintptr) {
 	if skipsUnchangedLoans {
 		return 0
@@ -14,9 +15,9 @@ func Borrow(p *[]byte) (start uintptr) {
 	return BorrowAlways(p)
 }
 
-// BorrowAlways replaces *p, the argument of a method that must not keep it, with a loan: a copy whose use after the
-// method has returned is reported. It returns the loan's address, or 0 if it has made none. The method defers [Return]
-// with that result.
+// BorrowAlways replaces *p with a loan, which is a copy whose use is reported once the calling method has returned. *p
+// is an argument that the method must not keep, such as that of Write. BorrowAlways returns the loan's address, or 0 if
+// it has made no loan. The method defers [Return] with that result.
 func BorrowAlways(p *[]byte) (start uintptr) {
 	if arena == nil || len(*p) == 0 || !isSampled() {
 		return 0
@@ -51,16 +52,17 @@ func Detach(p []byte) []byte {
 	return p
 }
 
-// inputs is a ring of the latest slices that tests have passed to the code under test. A constructor may have kept
-// such a slice, and a method may pass it to Restore or String later. The entries keep their memory from being reused.
+// inputs is a ring buffer of the latest slices that tests have passed to the code under test. A constructor may have
+// kept such a slice, and a method may pass it to Restore or String later. Holding the slices here keeps the garbage
+// collector from reusing their memory.
 var (
 	inputs      [16][]byte
 	inputsAdded int
 )
 
-// Input remembers x, an argument of the calling function, if x is a byte slice and a test has called that function.
-// Package alias needs to know that, because a test that changes its own input and then looks at a result is verifying
-// that the two share memory on purpose.
+// Input adds x to inputs if x is a byte slice and a test has called the calling function. x is an argument of that
+// function. Package alias needs to know which bytes came from a test: a test may change its own input and then look at
+// a result, to verify that the two share memory on purpose.
 func Input[T any](x T) {
 	if arena == nil || !isByteSlice[T]() {
 		return

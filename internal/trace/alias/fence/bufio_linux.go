@@ -1,8 +1,8 @@
 package fence
 
-// Token returns a loan of b, the result of Scanner.Bytes: a copy whose use after the next Scan is reported. Scan has
-// already lent the token, but only the new loan records the source line that calls Bytes. Like lendBuffered, Token
-// makes no loan if this call is not sampled or the bytes cannot be lent.
+// Token wraps a call of Scanner.Bytes, whose result is b. It returns a loan of b, which is a copy whose use after the
+// next Scan is reported. Scan has already made a loan of the token, but only the new loan records the source line that
+// calls Bytes. Token makes no loan if isSampled skips this call or canLend refuses the bytes.
 func Token(b []byte) []byte {
 	if arena == nil || len(b) == 0 {
 		return b
@@ -33,9 +33,9 @@ func lendBuffered(b []byte, isPeeked bool) []byte {
 	return lent
 }
 
-// originOfLine returns the bytes in bufio's buffer that b is a copy of, if b is a loan of the kind line. Otherwise it
-// returns b. The loan may have ended: a Scanner that has stopped keeps its last token, and Bytes and Text may still
-// return it.
+// originOfLine returns the bytes in bufio's buffer that b is a copy of, if b is the loan of a line or token. Otherwise
+// it returns b. It also accepts a loan that has ended, because a Scanner that has stopped keeps its last token, and
+// Bytes and Text may still return that token.
 func originOfLine(b []byte) []byte {
 	if !inArena(spanOf(b).start) {
 		return b
@@ -48,8 +48,9 @@ func originOfLine(b []byte) []byte {
 	return b
 }
 
-// onAdvance is the Advance hook. It ends the loans of lines and tokens in a buffer. Programs commonly use the result
-// of Peek after Discard, so such a loan ends only if slides is set, that is, when the buffer's content moves.
+// onAdvance is the Advance hook, which package bufio calls when it reads further in a buffer. It ends the loans of the
+// lines and tokens in that buffer. slides is set if bufio moves the buffer's content. The loan of a result of Peek ends
+// only in that case, because programs commonly use such a result after Discard.
 func onAdvance(start, size uintptr, slides bool) {
 	buffer := span{start, size}
 	if !isWatched(buffer) {

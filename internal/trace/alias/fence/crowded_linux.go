@@ -6,12 +6,13 @@ import (
 	"unsafe"
 )
 
-// fullMark is printed to standard output when there is no room left for loans, the copies through which this package
-// watches bytes. Its position in the output tells package alias which tests had ended by then.
+// fullMark is printed to standard output when the memory or the table for loans is full. Loans are the copies through
+// which this package detects uses of bytes. The position of fullMark in the output tells package alias which tests had
+// ended by then.
 const fullMark = "\x16msgpath: no room for further loans\n"
 
 var (
-	isFull            atomic.Bool // a loan has not fitted
+	isFull            atomic.Bool // there was no room for some loan
 	testBeganWithRoom atomic.Bool
 )
 

@@ -8,10 +8,10 @@ import (
 // This file stands in for what package instrument adds to the runtime, so that the package compiles on its own. In a
 // test binary, ../inject/host.go.txt replaces this file and declares the same names.
 
-// hooks are called by the standard library.
+// hooks holds the callbacks that the instrumented standard library calls.
 var hooks = new(struct {
 	// Fault runs in the signal handler. If it returns true, the instruction runs again.
-	// write is valid only if known is set.
+	// write says whether the faulting access is a write, and is valid only if known is set.
 	Fault func(address uintptr, write, known bool, goroutine uint64, at stack) bool
 	// Get returns what sync.Pool.Get is to return in place of x.
 	Get func(pool uintptr, x any) any
@@ -19,16 +19,16 @@ var hooks = new(struct {
 	Put func(pool uintptr, x any) bool
 	// Lend returns what package bufio is to return in place of a part of its buffer.
 	Lend func(b []byte, peeked bool) []byte
-	// Advance says that package bufio reads further in a buffer. slides is set if it moves the buffer's content.
+	// Advance is called when package bufio reads further in a buffer. slides is set if it moves the buffer's content.
 	Advance func(start, size uintptr, slides bool)
-	// Reading says that a read into a range begins. It may block, and may store nothing.
+	// Reading is called before a read into the given address range. That read may block, and may store nothing.
 	Reading func(start, size uintptr)
-	// Overwrite says that a read, or a write to a bytes.Buffer, has stored bytes in a range.
+	// Overwrite is called after a read, or a write to a bytes.Buffer, has stored bytes in the range.
 	Overwrite func(start, size uintptr)
-	// Moved says that a call of memmove has stored bytes in a range. caller is the return address of that call.
+	// Moved is called after memmove has stored bytes in the range. caller is the return address of the memmove call.
 	// Moved runs on the system stack.
 	Moved func(start, size, caller uintptr)
-	// Kernel says that a system call is about to access a range.
+	// Kernel is called before a system call accesses the range.
 	Kernel func(start, size uintptr, write bool)
 })
 

@@ -5,8 +5,9 @@ import (
 	"unsafe"
 )
 
-// This file ends views when something happens to their origin. A view is a loan (a watched copy) that the program holds
-// in place of bytes that it would share without the check. Those bytes are the view's origin.
+// This file ends views, that is, marks them invalid, when their origin is overwritten or released. A loan is a copy of
+// some bytes whose uses this package can detect, and its origin is the original bytes. A view is a loan that stands in
+// for a second reference to the origin: where the code says m.data = buf, m.data gets a view of buf.
 
 // endIfChanged ends the view l if its origin differs from l.snapshot, or lies in a loan that has ended.
 func (l *loan) endIfChanged() {
@@ -27,9 +28,9 @@ func (l *loan) endIfChanged() {
 	}
 }
 
-// inheritRelease replaces the ending of a view that was overwritten, if its origin has since been released, as by Put.
-// The release must win: for package alias, a test that needs the sharing excuses a use after an overwrite, but not a
-// use after a release.
+// inheritRelease updates l.ending if the view l ended with an overwrite and its origin has since been released, as by
+// Put. The release takes precedence because package alias always counts a use after a release as invalid. It accepts a
+// use after an overwrite if a test passes only when the memory is shared.
 func (l *loan) inheritRelease() {
 	if l.ending == notEnded || l.ending.isRelease() {
 		return
@@ -49,7 +50,7 @@ func (l *loan) inheritRelease() {
 	}
 }
 
-// writtenOrigin returns the byte of the origin that the first write through a view would have changed.
+// writtenOrigin returns the byte of l.origin that the first write to the view l would have changed without the check.
 func (l *loan) writtenOrigin() span {
 	return span{spanOf(l.origin).start + l.firstWrite - l.bytes.start, 1}
 }
@@ -70,8 +71,9 @@ func (l *loan) endOtherViews(at *stack) {
 	}
 }
 
-// onReading is the Reading hook: a read into the range is about to begin, so its owner is reusing it. onReading makes
-// the views of removed copies in that range inaccessible, so that their next use faults and is seen.
+// onReading is the Reading hook. A read into the range is about to begin, which means that the program is reusing that
+// memory. onReading makes the views that [Restore] and [Reuse] have made of the range inaccessible, so that their next
+// use faults and is seen.
 func onReading(start, size uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {
@@ -116,8 +118,8 @@ var inlinedReaders = []string{
 }
 
 // onMoved is the Moved hook. It does what onOverwrite does, but only if one of the inlinedReaders has called memmove.
-// Like the signal handler, it cannot be preempted and must not allocate. A memmove in this package may call it with the
-// lock held. That causes no deadlock: the caller is then no such reader, so onMoved returns before it takes the lock.
+// Like the signal handler, it cannot be preempted and must not allocate. A memmove in this package may call onMoved
+// with the lock held. That causes no deadlock: the caller is not in inlinedReaders, so onMoved returns before it locks.
 func onMoved(start, size, caller uintptr) {
 	target := span{start, size}
 	if !isWatched(target) {

@@ -6,27 +6,28 @@ import (
 	"unsafe"
 )
 
-// An event is the first field of a report. Most reports are about a [loan]. A removed copy is a copy that the change
-// under test has removed; [Restore] puts it back as a loan, whose origin is the bytes that it copies.
+// An event says what a report is about, and is the report's first field. Most events concern a removed copy, which is a
+// copy operation that the change under test has deleted. [Restore] makes that copy again as a [loan], whose uses this
+// package can detect. The origin of a loan is the original bytes.
 type event string
 
 const (
 	started   event = "started"   // the check is on
 	full      event = "full"      // the memory or a table that loans need is full
 	reached   event = "reached"   // the line of a removed copy has run, but has made no loan
-	lent      event = "lent"      // a removed copy has been put back
+	lent      event = "lent"      // a loan has been made for a removed copy
 	part      event = "part"      // the copy's origin is a small part of a large object
 	contained event = "contained" // the copy is used during the call that made it
 	elsewhere event = "elsewhere" // the copy is used during that call, by another goroutine
 	outlived  event = "outlived"  // the copy is used after that call
 	modified  event = "modified"  // the copy is written to, which would change its origin
-	invalid   event = "invalid"   // a loan of any kind is used after its end
+	invalid   event = "invalid"   // a loan of any kind is used after its bytes have stopped being valid
 )
 
 var (
 	reportFD       int
-	noLoan         loan // stands in for the loan in a report that is about none
-	noUse          use  // stands in for the use in a report that is about none
+	noLoan         loan // placeholder for reports that concern no loan
+	noUse          use  // placeholder for reports that concern no use
 	reportedHashes [1 << 16]uint64
 	reportBuf      [1 << 16]byte // the report that is being written
 	reportLen      int           // bytes of reportBuf in use

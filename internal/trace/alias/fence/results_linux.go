@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// Result treats the return of *p, a result of the calling function, as a use of the bytes in it, because any caller may
-// read them. The function defers Result before its own deferred calls, so that Result runs after a deferred Put.
+// Result treats returning *p as a use of the bytes in *p, because any caller may read them. p points to a result of the
+// calling function. That function defers Result before its own defers, so that Result runs after a deferred Put.
 func Result[T any](p *T) {
 	inspectResult(reflect.TypeFor[*T](), hideFromEscapeAnalysis(unsafe.Pointer(p)), false)
 }
@@ -62,7 +62,7 @@ func (w *walk) value(v reflect.Value) {
 	}
 }
 
-// bytes reports the return of s, if s lies in a loan or in an idleBuffer.
+// bytes reports that a function returns the range s, if s lies in a [loan] or in an idleBuffer.
 func (w *walk) bytes(s span) {
 	if s.size == 0 || !inArena(s.start) && (w.onlyCopies || !isIdle(s)) {
 		return
@@ -81,7 +81,8 @@ func (w *walk) bytes(s span) {
 }
 
 // An idleBuffer is a buffer that was put into a pool and is not a [loan], for example because it was empty at Get or
-// has outgrown its loan. No access to it faults, so only a function that returns it can show that it is still in use.
+// has since been reallocated to grow. Accesses to it do not fault, so the check sees a use after Put only when a
+// function returns the buffer.
 type idleBuffer struct {
 	start, size atomic.Uintptr // can be read without the lock
 	bytes       []byte         // keeps the memory from being reused

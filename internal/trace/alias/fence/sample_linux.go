@@ -25,12 +25,12 @@ var counters [1 << 18]struct {
 	round atomic.Uint32 // the value of round at the stack's latest call
 }
 
-// round counts the calls of Resample. The entry of a stack in counters starts over in each round.
+// round counts the calls of Resample. The call count of a stack in counters restarts in each round.
 var round atomic.Uint32
 
-// Resample restarts the count of each call stack, so that its next calls are watched again (see isSampled). The
-// goroutine of a server has the same stack in all tests, so otherwise the earlier tests would use up that stack's
-// samples before a test of the changed code begins.
+// Resample restarts the call count of each call stack, so that isSampled selects its next calls again. The goroutine of
+// a server has the same stack in all tests. Without a restart, earlier tests would raise its count so far that few of
+// its calls would be checked in a test of the changed code.
 func Resample() { round.Add(1) }
 
 // counterOfStack returns the counter of the calling stack, or nil if the table is too full.
@@ -60,9 +60,10 @@ func counterOfStack() *atomic.Int64 {
 	return nil
 }
 
-// isSampled reports whether this call is watched. The first 16 calls from each call stack are, and after that those
-// whose number is a power of two, which bounds the cost of a hot loop. No call is watched if the borrower, the code
-// that gets the bytes, is in the standard library. A negative count marks such a stack.
+// isSampled reports whether the current call should be checked. It selects the first 16 calls from each call stack, and
+// then calls 32, 64, 128 and so on, which bounds the cost of a hot loop. The borrower is the code that gets the bytes,
+// such as the caller of Pool.Get. If it is in the standard library, no call is selected; a negative count marks its
+// stack.
 func isSampled() bool {
 	const alwaysSampledCalls = 16
 	counter := counterOfStack()
@@ -78,7 +79,7 @@ func isSampled() bool {
 }
 
 // lenderPrefixes match the functions that are on the stack between a hook and the borrower. "runtime/" covers this
-// package, which a test binary has as runtime/asan.
+// package, whose import path in a test binary is runtime/asan.
 var lenderPrefixes = []string{"runtime.", "runtime/", "sync.", "bufio."}
 
 func isLender(function string) bool {

@@ -1,7 +1,8 @@
 package fence
 
-// A Scope is one call of a function, or of a function literal, from which the change under test has removed a copy. It
-// lists the views made in that call: the watched copies with which [Restore] and [Reuse] put the removed ones back.
+// A Scope represents one call of a function or function literal in which the change under test has removed a copy.
+// [Restore] and [Reuse] make that copy again, on pages where this package can detect its uses. Such a copy is called a
+// view. The Scope lists the views made during the call.
 type Scope struct{ last *loan } // last is the newest view of the call, and loan.previous leads to the others
 
 // End is deferred by the call that s stands for. After End, the next use of each view of s shows that its bytes
@@ -17,15 +18,16 @@ func (s *Scope) End() {
 	}
 }
 
-// Returned runs after the function of s has passed the bytes of the removed copy with the given number to a callee, and
-// that callee has returned. The next use of those bytes shows that the callee has kept them.
+// Returned is called after the function that s stands for has passed a view to a callee, and the callee has returned.
+// number identifies the removed copy that the view was made for. The next use of the view shows that the callee has
+// kept its bytes.
 func (s *Scope) Returned(number int) {
 	if s.last == nil {
 		return
 	}
 	lock()
 	defer unlock()
-	// The loop stops at a view of this copy that is marked already, because the earlier ones are marked too.
+	// Stop at the first view with this number whose callHasReturned is set, because it is set in the older ones too.
 	for l := s.last; l != nil && !(l.copyNumber == number && l.callHasReturned); l = l.previous {
 		if l.copyNumber == number {
 			l.markCallReturned()

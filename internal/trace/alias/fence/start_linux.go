@@ -5,10 +5,12 @@ import (
 	"syscall"
 )
 
-// onlyCopy is the number of the one removed copy that [Restore] and [Reuse] put back. 0 means none, and -1 means all.
+// onlyCopy selects which of the copies that the change under test has removed are made again by [Restore] and [Reuse].
+// It is the number of a single copy, or 0 for none, or -1 for all.
 var onlyCopy = -1
 
-// skipsUnchangedLoans is set if [Borrow] is off: unchanged methods such as Write get their arguments as they are.
+// skipsUnchangedLoans turns [Borrow] off. Methods such as Write that the change has not touched then get their original
+// arguments instead of copies.
 var skipsUnchangedLoans bool
 
 // init turns the check on if MSGPATH_FENCE names a file for the reports. Without that variable, the program behaves
