@@ -9,8 +9,8 @@ import (
 
 // This file finds bytes that a function allocates and then gives to several holders, such as two channels or two
 // fields. Each holder then sees what the others write. The bytes still count as private, the origin of bytes that the
-// function allocates, because they came from nobody else. A flow is the path of the bytes to one holder, and that holder
-// is the flow's sink. The following code has two flows:
+// function allocates, because they came from nobody else. A flow is the path of the bytes to one holder, and that
+// holder is the flow's sink. The following code has two flows:
 //
 //	p := make([]byte, n)
 //	a <- p

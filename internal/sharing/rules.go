@@ -128,7 +128,8 @@ func (x *comparison) countRose(f fact) bool { return x.after.tally[f] > x.before
 
 func (x *comparison) countFell(f fact) bool { return x.after.tally[f] < x.before.tally[f] }
 
-// onlyFillsBuffer reports whether w is a write to a buffer, or the return of a parameter that the function has written to:
+// onlyFillsBuffer reports whether w is a write to a buffer, or the return of a parameter that the function has
+// written to:
 //
 //	func Encode(dst []byte) []byte { return append(dst, 1) }
 func (w flow) onlyFillsBuffer() bool {

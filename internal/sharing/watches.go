@@ -85,8 +85,8 @@ func (v *version) hasAllocatedBytesIn(e ast.Expr) bool {
 }
 
 // wasSharedBefore reports whether the bytes of mention go on to a destination that already got them in the base, such
-// as a result or a call. No copy may be put back at such a mention, for two reasons. The test run would blame the change
-// for a bug that the base had too. And a call that is meant to fill the buffer would fill the copy instead.
+// as a result or a call. No copy may be put back at such a mention, for two reasons. The test run would blame the
+// change for a bug that the base had too. And a call that is meant to fill the buffer would fill the copy.
 func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 	for _, w := range x.after.flows {
 		isShared := w.kind() == argument || (!w.kind().isAction() && w.origin != private)
