@@ -196,7 +196,8 @@ func (f *file) perCallRun(before, calls *window) Run {
 	return r
 }
 
-// runWithoutDeclaredMessages returns the run of a program that has neither a benchmark nor --per to say what one message is.
+// runWithoutDeclaredMessages returns the run of a program that has neither a benchmark nor --per to say what one
+// message is.
 func (f *file) runWithoutDeclaredMessages(process *window) Run {
 	r := Run{
 		Path: Messages, Unit: Estimate, Counted: f.countedEvents(process),
