@@ -29,8 +29,8 @@ func (l *loan) endIfChanged() {
 }
 
 // inheritRelease updates l.ending if the view l ended with an overwrite and its origin has since been released, as by
-// Put. The release takes precedence because package alias always counts a use after a release as invalid. It accepts a
-// use after an overwrite if a test passes only when the memory is shared.
+// Put. The release takes precedence because package alias accepts a use after an overwrite if a test passes only when
+// the memory is shared. Such a test does not excuse a use after a release.
 func (l *loan) inheritRelease() {
 	if l.ending == notEnded || l.ending.isRelease() {
 		return
