@@ -10,7 +10,8 @@
 //
 // A chain ([Chain]) is one call stack with the totals of its events. Own code is that of the main module and of
 // modules in local directories. A cost is an allocation or a system call. A window is a period whose events the
-// recorder has counted together. The recorder's clock is a logical one, which advances with each declared message.
+// recorder has counted together. The recorder's clock is a logical one, which advances with each declared message,
+// or with each event if no messages are declared.
 //
 // # Start-up work
 //
