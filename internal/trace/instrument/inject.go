@@ -146,7 +146,8 @@ func forEachRecorderExport(do func(name, signature string)) {
 }
 
 // recorderDecls returns declarations of the recorder's exported functions for a package other than runtime.
-// go:noescape keeps the compiler from moving a value to the heap only because it is passed to the recorder.
+// The directive go:noescape keeps the compiler from moving a value to the heap only because it is passed to the
+// recorder.
 func recorderDecls() string {
 	var text strings.Builder
 	forEachRecorderExport(func(name, signature string) {
