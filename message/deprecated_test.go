@@ -8,9 +8,9 @@ import (
 )
 
 func TestDeprecatedAdopt(t *testing.T) {
-	other := wholeMessage()
+	other := fullMessage()
 	other.Payload = []byte("another")
-	e := message.Wrap(counters.Set{}, message.Format{}, topic, marshal(t, wholeMessage()))
+	e := message.Wrap(counters.Set{}, message.Format{}, topic, marshal(t, fullMessage()))
 	e.Adopt(message.DigestPayload(other.Payload), siteID)
 	got, err := e.Hash(siteFirst)
 	if want := message.Blake3.Sum(topic, other); got != want || err != nil {

@@ -26,7 +26,7 @@ func TestSealKeepsEveryField(t *testing.T) {
 	}
 }
 
-// Messages that differ only in a field outside the hash are duplicates, of which an archive keeps the first.
+// Messages that differ only in an unhashed field count as duplicates, and an archive keeps only the first.
 func TestHashCoversEveryField(t *testing.T) {
 	for _, f := range fieldtest.All(t, "version", "rate_limit_proof", "ephemeral") {
 		for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {

@@ -23,9 +23,8 @@ var rewrite = flag.Bool("rewrite", false, "rewrite golden files in testdata")
 
 var algorithms = []message.Algorithm{message.Blake3, message.WakuSHA256}
 
-// framedBlake3 is the documented layout, written down a second time: all of it
-// in buffers, through the one-shot function.
-func framedBlake3(topic string, m *pb.WakuMessage) (sum message.Hash) {
+// referenceBlake3 reimplements the documented message hash, with one buffer and no streaming.
+func referenceBlake3(topic string, m *pb.WakuMessage) (sum message.Hash) {
 	var b []byte
 	number := func(n uint64) { b = binary.LittleEndian.AppendUint64(b, n) }
 	for _, field := range []string{topic, m.GetContentTopic(), string(m.GetMeta())} {
@@ -39,9 +38,8 @@ func framedBlake3(topic string, m *pb.WakuMessage) (sum message.Hash) {
 	return sum
 }
 
-// goldenMessages are the messages of the published RFC 14 vectors and some at
-// the edges: no field, extreme timestamps, payloads around a chunk of BLAKE3 and
-// around the buffer of its implementation.
+// goldenMessages returns the messages of the RFC 14 vectors, and edge cases: no fields, extreme timestamps, and
+// payloads near BLAKE3's chunk size and the library's buffer size.
 func goldenMessages(t testing.TB) map[string]*pb.WakuMessage {
 	messages := map[string]*pb.WakuMessage{
 		"zero":          {},
@@ -61,7 +59,7 @@ func goldenMessages(t testing.TB) map[string]*pb.WakuMessage {
 	return messages
 }
 
-// The hashes are in archives and sync sets of other nodes: they cannot change.
+// Hashes must never change, because other nodes keep them in their archives and sync sets.
 func TestBlake3Golden(t *testing.T) {
 	const topic, name = "/waku/2/rs/0/0", "testdata/blake3_message_hashes.json"
 	type golden struct {
@@ -70,7 +68,7 @@ func TestBlake3Golden(t *testing.T) {
 	}
 	independent, ours := golden{topic, map[string]string{}}, golden{topic, map[string]string{}}
 	for id, m := range goldenMessages(t) {
-		independent.Hashes[id] = framedBlake3(topic, m).String()
+		independent.Hashes[id] = referenceBlake3(topic, m).String()
 		ours.Hashes[id] = message.Blake3.Sum(topic, m).String()
 	}
 	if *rewrite {
@@ -92,28 +90,28 @@ func TestBlake3Golden(t *testing.T) {
 	}
 }
 
-// identity is all that a message hash covers.
-type identity struct {
+// hashInput holds the fields that a message hash covers.
+type hashInput struct {
 	Topic, ContentTopic, Meta string
 	Timestamp                 int64
 	Payload                   string
 }
 
-func (i identity) message() *pb.WakuMessage {
+func (i hashInput) message() *pb.WakuMessage {
 	return &pb.WakuMessage{
 		Payload: []byte(i.Payload), ContentTopic: i.ContentTopic, Meta: []byte(i.Meta), Timestamp: proto.Int64(i.Timestamp),
 	}
 }
 
-func (i identity) hash(a message.Algorithm) message.Hash { return a.Sum(i.Topic, i.message()) }
+func (i hashInput) hash(a message.Algorithm) message.Hash { return a.Sum(i.Topic, i.message()) }
 
-// Two splits of the same bytes into fields are two messages to BLAKE3. Short
-// fields of few values make splits that nearly agree likely.
+// Splitting the same bytes into fields in two different ways must give different hashes. Short inputs from a small
+// alphabet make nearly equal splits likely.
 func TestBlake3Framing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		joined := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 2, 8, 'a'}), 8, 40).Draw(t, "joined")
-		split := func(label string) identity {
-			i := identity{}
+		split := func(label string) hashInput {
+			i := hashInput{}
 			rest := joined
 			i.Timestamp = int64(binary.LittleEndian.Uint64(rest))
 			rest = rest[8:]
@@ -125,7 +123,7 @@ func TestBlake3Framing(t *testing.T) {
 			return i
 		}
 		a, b := split("a"), split("b")
-		if a.hash(message.Blake3) != framedBlake3(a.Topic, a.message()) {
+		if a.hash(message.Blake3) != referenceBlake3(a.Topic, a.message()) {
 			t.Fatalf("%+v: Sum differs from the documented layout", a)
 		}
 		if (a == b) != (a.hash(message.Blake3) == b.hash(message.Blake3)) {
@@ -134,11 +132,10 @@ func TestBlake3Framing(t *testing.T) {
 	})
 }
 
-// Bytes moved over the border to the neighbour in the hash's own order: every
-// border, and the numbers between them.
+// Moving bytes between adjacent fields must change the hash, even if they imitate a length or a timestamp.
 func TestBlake3NeighbouringFields(t *testing.T) {
-	seen := make(map[message.Hash]identity)
-	for _, i := range []identity{
+	seen := make(map[message.Hash]hashInput)
+	for _, i := range []hashInput{
 		{Topic: "ab", ContentTopic: "cd", Meta: "ef", Timestamp: 7, Payload: "gh"},
 		{Topic: "abc", ContentTopic: "d", Meta: "ef", Timestamp: 7, Payload: "gh"},
 		{Topic: "a", ContentTopic: "bcd", Meta: "ef", Timestamp: 7, Payload: "gh"},
@@ -158,11 +155,10 @@ func TestBlake3NeighbouringFields(t *testing.T) {
 	}
 }
 
-// RFC 14 joins the fields without lengths, so different messages collide, by its
-// design; whoever chooses it gets that.
+// RFC 14 concatenates the fields without lengths, so different messages collide by design.
 func TestWakuSHA256Collides(t *testing.T) {
-	a := identity{Topic: "/waku/2/rs/0/0", Payload: "pay", ContentTopic: "load/topic", Timestamp: 1}
-	b := identity{Topic: "/waku/2/rs/0/0", Payload: "payload", ContentTopic: "/topic", Timestamp: 1}
+	a := hashInput{Topic: "/waku/2/rs/0/0", Payload: "pay", ContentTopic: "load/topic", Timestamp: 1}
+	b := hashInput{Topic: "/waku/2/rs/0/0", Payload: "payload", ContentTopic: "/topic", Timestamp: 1}
 	if a.hash(message.WakuSHA256) != b.hash(message.WakuSHA256) {
 		t.Error("waku-sha256 tells the two apart: it is not the RFC's hash")
 	}
@@ -171,14 +167,14 @@ func TestWakuSHA256Collides(t *testing.T) {
 	}
 }
 
-// golang/protobuf#637, go-libp2p-pubsub#219: the hash must not depend on how the
-// bytes were encoded; protobuf#29551: nor on unknown fields.
+// The hash must not depend on the encoding (golang/protobuf#637, go-libp2p-pubsub#219) or on unknown fields
+// (protobuf#29551).
 func TestHashOfOtherEncodings(t *testing.T) {
 	for _, a := range algorithms {
 		for _, d := range decoders {
 			sums := make(map[message.Hash]bool)
-			// Plain, length written long, fields out of order, unknown field, unknown
-			// group, tag written long, empty meta, timestamp 0.
+			// The cases are: plain, padded length, fields out of order, unknown field, unknown group, padded tag,
+			// empty meta, timestamp 0.
 			for _, id := range []string{"P02", "P12", "P16", "P20", "P21", "P44", "P03", "P04"} {
 				m, err := d.Decode(wireCaseByID(t, id))
 				if err != nil {
@@ -197,14 +193,14 @@ func TestHashOfOtherEncodings(t *testing.T) {
 // else: an ephemeral and a stored copy are the same message.
 func TestHashCoverage(t *testing.T) {
 	for _, a := range algorithms {
-		want := a.Sum("topic", wholeMessage())
+		want := a.Sum("topic", fullMessage())
 		for name, change := range map[string]func(*pb.WakuMessage){
 			"ephemeral": func(m *pb.WakuMessage) { m.Ephemeral = proto.Bool(false) },
 			"version":   func(m *pb.WakuMessage) { m.Version = nil },
 			"proof":     func(m *pb.WakuMessage) { m.RateLimitProof = []byte("forged") },
 			"unknown":   func(m *pb.WakuMessage) { m.ProtoReflect().SetUnknown(nil) },
 		} {
-			m := wholeMessage()
+			m := fullMessage()
 			if change(m); a.Sum("topic", m) != want {
 				t.Errorf("%v: changing %s changes the hash", a, name)
 			}
@@ -215,12 +211,12 @@ func TestHashCoverage(t *testing.T) {
 			"meta":          func(m *pb.WakuMessage) { m.Meta = nil },
 			"timestamp":     func(m *pb.WakuMessage) { *m.Timestamp++ },
 		} {
-			m := wholeMessage()
+			m := fullMessage()
 			if change(m); a.Sum("topic", m) == want {
 				t.Errorf("%v: changing %s keeps the hash", a, name)
 			}
 		}
-		if a.Sum("other", wholeMessage()) == want {
+		if a.Sum("other", fullMessage()) == want {
 			t.Errorf("%v: changing the pubsub topic keeps the hash", a)
 		}
 		zero := &pb.WakuMessage{Payload: []byte{}, Meta: []byte{}, Timestamp: proto.Int64(0)}
@@ -236,7 +232,7 @@ func TestHashAllocations(t *testing.T) {
 	}
 	for _, a := range algorithms {
 		for _, size := range []int{0, 10_000, 150_000} {
-			m := wholeMessage()
+			m := fullMessage()
 			m.Payload = make([]byte, size)
 			if got := testing.AllocsPerRun(100, func() { a.Sum("/waku/2/rs/0/0", m) }); got != 0 {
 				t.Errorf("%v of %d bytes: %v allocations, want none", a, size, got)

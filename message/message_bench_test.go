@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// benchMessage is a message with a payload of kB thousand bytes.
+// benchMessage returns a message with a payload of kB*1000 bytes.
 func benchMessage(kB int) *pb.WakuMessage {
 	return &pb.WakuMessage{
 		Payload:      make([]byte, kB*1000),
@@ -20,8 +20,7 @@ func benchMessage(kB int) *pb.WakuMessage {
 	}
 }
 
-// atSizes runs f for payloads of 10, 50 and 150 kB.
-func atSizes(b *testing.B, name string, f func(b *testing.B, m *pb.WakuMessage)) {
+func runPerSize(b *testing.B, name string, f func(b *testing.B, m *pb.WakuMessage)) {
 	for _, kB := range []int{10, 50, 150} {
 		b.Run(fmt.Sprintf("%s/size=%dkB", name, kB), func(b *testing.B) {
 			b.ReportAllocs()
@@ -33,7 +32,7 @@ func atSizes(b *testing.B, name string, f func(b *testing.B, m *pb.WakuMessage))
 
 func BenchmarkDecode(b *testing.B) {
 	for _, d := range decoders {
-		atSizes(b, "decoder="+d.String(), func(b *testing.B, m *pb.WakuMessage) {
+		runPerSize(b, "decoder="+d.String(), func(b *testing.B, m *pb.WakuMessage) {
 			wire := marshal(b, m)
 			for b.Loop() {
 				if _, err := d.Decode(wire); err != nil {
@@ -46,7 +45,7 @@ func BenchmarkDecode(b *testing.B) {
 
 func BenchmarkSum(b *testing.B) {
 	for _, a := range algorithms {
-		atSizes(b, "hash="+a.String(), func(b *testing.B, m *pb.WakuMessage) {
+		runPerSize(b, "hash="+a.String(), func(b *testing.B, m *pb.WakuMessage) {
 			for b.Loop() {
 				a.Sum(topic, m)
 			}
@@ -55,7 +54,7 @@ func BenchmarkSum(b *testing.B) {
 }
 
 func BenchmarkSeal(b *testing.B) {
-	atSizes(b, "seal", func(b *testing.B, m *pb.WakuMessage) {
+	runPerSize(b, "seal", func(b *testing.B, m *pb.WakuMessage) {
 		for b.Loop() {
 			if _, err := message.Seal(counters.Set{}, message.Format{}, topic, m, siteFirst); err != nil {
 				b.Fatal(err)
@@ -64,13 +63,12 @@ func BenchmarkSeal(b *testing.B) {
 	})
 }
 
-// BenchmarkEnvelope is a received message that one consumer decodes and another
-// hashes.
+// BenchmarkEnvelope measures a received message that one consumer decodes and another hashes.
 func BenchmarkEnvelope(b *testing.B) {
 	for _, d := range decoders {
 		counts := counters.New()
 		format := message.Format{Decoder: d}
-		atSizes(b, "decoder="+d.String(), func(b *testing.B, m *pb.WakuMessage) {
+		runPerSize(b, "decoder="+d.String(), func(b *testing.B, m *pb.WakuMessage) {
 			wire := marshal(b, m)
 			for b.Loop() {
 				e := message.Wrap(counts, format, topic, wire)

@@ -2,6 +2,5 @@
 
 package message_test
 
-// raceEnabled reports that sync.Pool drops items at random, so that allocations
-// mean nothing.
+// The race detector makes sync.Pool drop items at random, so allocation tests skip if raceEnabled.
 const raceEnabled = true

@@ -73,8 +73,8 @@ func (v hashVector) message(t testing.TB) *pb.WakuMessage {
 	return m
 }
 
-// js-waku#1982 and #1985: an implementation left the timestamp out, and the
-// published vectors disagreed with the RFC's text.
+// See js-waku#1982 and #1985, where an implementation left the timestamp out of the hash, and the published vectors
+// disagreed with the RFC's text.
 func TestWakuSHA256Vectors(t *testing.T) {
 	for _, v := range hashVectors(t) {
 		t.Run(v.ID, func(t *testing.T) {
@@ -99,32 +99,33 @@ func TestWakuSHA256Vectors(t *testing.T) {
 	}
 }
 
-// BLAKE3#271 and #392: a SIMD path gave wrong output on one compiler. The library takes the best
-// path that the processor has. These variables forbid the better ones; BLAKE3_PUREGO does what the
-// build tag purego does.
+// SIMD code can give wrong output, as it did with one compiler (BLAKE3#271 and #392). The library picks the fastest
+// code for the processor, so environment variables force it to use the slower code too. BLAKE3_PUREGO acts like the
+// build tag purego.
 func TestBlake3OnEveryPath(t *testing.T) {
 	tests := []string{"TestBlake3Vectors"}
 	if !testing.Short() {
 		tests = append(tests, "TestDigestsAroundChunks")
 	}
-	for _, forbidden := range [][]string{
+	for _, env := range [][]string{
 		{"BLAKE3_DISABLE_AVX512=1", "BLAKE3_DISABLE_SVE2=1"},
 		{"BLAKE3_DISABLE_AVX512=1", "BLAKE3_DISABLE_AVX2=1"},
 		{"BLAKE3_PUREGO=1"},
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^("+strings.Join(tests, "|")+")$", "-test.v")
-		cmd.Env = append(os.Environ(), forbidden...)
+		cmd.Env = append(os.Environ(), env...)
 		out, err := cmd.CombinedOutput()
 		if err != nil || strings.Count(string(out), "--- PASS: ") != len(tests) {
-			t.Errorf("with %s: %v\n%s", forbidden, err, out)
+			t.Errorf("with %s: %v\n%s", env, err, out)
 		}
 	}
 }
 
-// Hashes are stored, so neither a processor nor a version of the library may change them. Vector code
-// hashes several chunks of 1 KiB at once, and treats the rest apart. The sizes exceed the largest message.
+// Hashes are stored, so they must not depend on the processor or the library version. SIMD code hashes several 1 KiB
+// chunks at once and the remainder separately. So try sizes around each chunk boundary, to beyond the maximum
+// message size.
 func TestDigestsAroundChunks(t *testing.T) {
-	const want = "3725f982d84479d2fb825cc5bdff527795f45745660d69158e0b264b141bec94" // from the portable code of v0.2.4
+	const want = "3725f982d84479d2fb825cc5bdff527795f45745660d69158e0b264b141bec94" // from blake3 v0.2.4 without SIMD
 	input := make([]byte, 161<<10)
 	for i := range input {
 		input[i] = byte(i % 251)
@@ -132,7 +133,7 @@ func TestDigestsAroundChunks(t *testing.T) {
 	all := sha256.New()
 	for chunks := range 161 {
 		for _, more := range []int{-64, -1, 0, 1, 64} {
-			start := chunks % 8 // a payload has any alignment
+			start := chunks % 8 // vary the payload's alignment
 			digest := message.DigestPayload(input[start : start+max(0, chunks<<10+more)])
 			all.Write(digest[:])
 		}
@@ -142,7 +143,7 @@ func TestDigestsAroundChunks(t *testing.T) {
 	}
 }
 
-// The official vectors through the BLAKE3 library that the message hash is made with.
+// The BLAKE3 library must reproduce the official test vectors.
 func TestBlake3Vectors(t *testing.T) {
 	var file struct {
 		Key           string `json:"key"`
@@ -189,7 +190,7 @@ func checkBlake3(t *testing.T, mode string, h *blake3.Hasher, input []byte, want
 			t.Errorf("%s of %d bytes in pieces of %d: Sum = %s, want %s", mode, len(input), piece, got, want[:64])
 		}
 	}
-	// Sum leaves the state of a Hasher changed: read the long output apart.
+	// Sum changes the Hasher's state, so start again to read the extended output.
 	h.Reset()
 	_, _ = h.Write(input)
 	out := make([]byte, len(want)/2)

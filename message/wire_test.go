@@ -24,8 +24,8 @@ var decoders = []message.Decoder{message.Copying, message.Aliasing}
 type wireCase struct {
 	ID, Wire, Why, Source string
 	OK                    bool
-	Fields                map[string]string // those present, by name
-	Unknown, Remarshal    string            // hex; Unknown may be cut: "…...(4000 bytes)"
+	Fields                map[string]string // the fields that are present, by name
+	Unknown, Remarshal    string            // hex; a truncated Unknown ends like "...(4000 bytes)"
 }
 
 func wireCases(t testing.TB) []wireCase {
@@ -49,12 +49,12 @@ func wireCaseByID(t testing.TB, id string) []byte {
 	return nil
 }
 
-var nested = regexp.MustCompile(`^([0-9a-f]*)\+ \(([0-9a-f]+)\)\*N \+ \(([0-9a-f]+)\)\*N, N=(\d+)$`)
+var nestedPattern = regexp.MustCompile(`^([0-9a-f]*)\+ \(([0-9a-f]+)\)\*N \+ \(([0-9a-f]+)\)\*N, N=(\d+)$`)
 
-// bytes returns the case's input: hex, or "prefix+ (open)*N + (close)*N, N=1000".
+// bytes decodes c.Wire, which is hex or has the form "prefix+ (open)*N + (close)*N, N=1000".
 func (c wireCase) bytes(t testing.TB) []byte {
 	t.Helper()
-	m := nested.FindStringSubmatch(c.Wire)
+	m := nestedPattern.FindStringSubmatch(c.Wire)
 	if m == nil {
 		return unhex(t, c.Wire)
 	}
@@ -118,7 +118,7 @@ func (c wireCase) check(t *testing.T, d message.Decoder) {
 	}
 }
 
-// wireRow is a row of testdata/protowire_vectors.json: hex and what it means.
+// wireRow is a row of testdata/protowire_vectors.json: an input in hex, and its expected result.
 type wireRow [2]string
 
 func (r wireRow) valid() bool {
@@ -130,9 +130,8 @@ func (r wireRow) valid() bool {
 	return true
 }
 
-// TestProtowireVectors embeds the rows of google's own table as fields of a
-// message. What a row means is asked of the table and of google's protowire; both
-// decoders must follow.
+// Each of protowire's test vectors is embedded in a message as a field. Both decoders must agree with the vector's
+// expected result and with protowire.
 func TestProtowireVectors(t *testing.T) {
 	var file struct{ Tag, Varint, Bytes, Group, Field []wireRow }
 	readTestdata(t, "protowire_vectors.json", &file)
@@ -145,7 +144,7 @@ func TestProtowireVectors(t *testing.T) {
 	for _, r := range file.Bytes {
 		t.Run("bytes/"+r[0], func(t *testing.T) { checkBytesRow(t, r) })
 	}
-	for _, r := range file.Group { // the inside of a group with number 5
+	for _, r := range file.Group { // each row is the body of a group with field number 5
 		t.Run("group/"+r[0], func(t *testing.T) {
 			checkUnknownRow(t, append(protowire.AppendTag(nil, 5, protowire.StartGroupType), unhex(t, r[0])...), r.valid())
 		})
@@ -155,8 +154,7 @@ func TestProtowireVectors(t *testing.T) {
 	}
 }
 
-// decodeBoth decodes wire with both decoders and fails unless both accept it, or
-// refuse it, as want says.
+// decodeBoth decodes wire with both decoders. Both must accept it if want is true, and refuse it otherwise.
 func decodeBoth(t *testing.T, wire []byte, want bool) (copied, aliased *pb.WakuMessage) {
 	t.Helper()
 	copied, errCopying := message.Copying.Decode(wire)
@@ -171,10 +169,10 @@ func decodeBoth(t *testing.T, wire []byte, want bool) (copied, aliased *pb.WakuM
 	return copied, aliased
 }
 
-// checkTagRow follows the tag by a value that fits its type, if it has one.
+// checkTagRow decodes r's tag, followed by a zero value.
 func checkTagRow(t *testing.T, r wireRow) {
 	tag := unhex(t, r[0])
-	if len(tag) == 0 { // at the end of a message this is no error but its end
+	if len(tag) == 0 { // empty input is a valid, empty message
 		decodeBoth(t, tag, true)
 		return
 	}
@@ -228,15 +226,15 @@ func checkBytesRow(t *testing.T, r wireRow) {
 	}
 }
 
-// checkUnknownRow decodes field after a whole message. If valid is true the
-// field must be kept, with canonical tags outside and its bytes inside.
+// checkUnknownRow appends field to a message and decodes the result. A valid field must be kept unchanged as an
+// unknown field.
 func checkUnknownRow(t *testing.T, field []byte, valid bool) {
 	num, typ, n := protowire.ConsumeTag(field)
 	if n < 0 {
 		t.Fatalf("row starts with no tag: %v", protowire.ParseError(n))
 	}
-	if google := protowire.ConsumeFieldValue(num, typ, field[n:]) >= 0; google != valid {
-		t.Fatalf("protowire accepts: %t, the row says %t", google, valid)
+	if accepted := protowire.ConsumeFieldValue(num, typ, field[n:]) >= 0; accepted != valid {
+		t.Fatalf("protowire accepts: %t, the row says %t", accepted, valid)
 	}
 	_, m := decodeBoth(t, append(wireCaseByID(t, "P02"), field...), valid)
 	if !valid {
