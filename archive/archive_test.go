@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const topic = archivetest.Topic
 
-// received returns an Envelope as a node has it that got m from the wire.
+// received encodes m and wraps the bytes, as a node does with a message from the network.
 func received(t testing.TB, counts counters.Set, d message.Decoder, m *pb.WakuMessage) *message.Envelope {
 	t.Helper()
 	data, err := proto.Marshal(m)
@@ -35,6 +35,7 @@ func received(t testing.TB, counts counters.Set, d message.Decoder, m *pb.WakuMe
 	return message.Wrap(counts, message.Format{Decoder: d}, topic, data)
 }
 
+// envelope returns a message with n as its timestamp and in its payload.
 func envelope(t testing.TB, n int) *message.Envelope {
 	return received(t, counters.Set{}, message.Aliasing, archivetest.Numbered(uint64(n), int64(n), 8).Message)
 }
@@ -54,30 +55,30 @@ func mustStore(t testing.TB, a *archive.Archive, envs ...*message.Envelope) {
 	}
 }
 
-// An answer is one call of Options.Stored.
-type answer struct {
+// A report records one call of Options.Stored.
+type report struct {
 	n   int // the number in the payload
 	err error
 }
 
-// answers returns an Options.Stored that sends what it is told, up to 100 times.
-func answers() (func(*message.Envelope, error), chan answer) {
-	told := make(chan answer, 100)
+// recordReports returns an Options.Stored callback, and the channel to which it sends each call.
+func recordReports() (func(*message.Envelope, error), chan report) {
+	reports := make(chan report, 100)
 	return func(env *message.Envelope, err error) {
 		m, _ := env.Message(counters.Site{})
-		told <- answer{int(binary.BigEndian.Uint64(m.GetPayload())), err}
-	}, told
+		reports <- report{int(binary.BigEndian.Uint64(m.GetPayload())), err}
+	}, reports
 }
 
-func requireAnswers(t *testing.T, told <-chan answer, want ...answer) {
+func requireReports(t *testing.T, reports <-chan report, want ...report) {
 	t.Helper()
 	for _, w := range want {
-		if got := <-told; got.n != w.n || !errors.Is(got.err, w.err) {
+		if got := <-reports; got.n != w.n || !errors.Is(got.err, w.err) {
 			t.Fatalf("told %v, want %v", got, w)
 		}
 	}
 	select {
-	case got := <-told:
+	case got := <-reports:
 		t.Fatalf("told %v, want nothing more", got)
 	default:
 	}
@@ -110,7 +111,7 @@ func TestNewReportsEverythingWrong(t *testing.T) {
 }
 
 func TestStoresInOrder(t *testing.T) {
-	stored, told := answers()
+	stored, reports := recordReports()
 	a := newArchive(t, archive.NewMemory(), archive.Options{Stored: stored, Batch: 3})
 	defer closeArchive(t, a)
 	mustStore(t, a, envelope(t, 1), ephemeral(t, 2), envelope(t, 3), envelope(t, 1), ephemeral(t, 5), envelope(t, 6))
@@ -119,11 +120,11 @@ func TestStoresInOrder(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := a.Run(ctx); err != nil { // accepted messages are committed all the same
+	if err := a.Run(ctx); err != nil { // Run commits accepted messages even if ctx has ended
 		t.Fatal(err)
 	}
-	requireAnswers(t, told, answer{1, nil}, answer{2, nil}, answer{3, nil},
-		answer{1, archive.ErrDuplicate}, answer{5, nil}, answer{6, nil})
+	requireReports(t, reports, report{1, nil}, report{2, nil}, report{3, nil},
+		report{1, archive.ErrDuplicate}, report{5, nil}, report{6, nil})
 	s := a.Stats()
 	if s.InsertTime <= 0 {
 		t.Errorf("insert time %v", s.InsertTime)
@@ -136,7 +137,7 @@ func TestStoresInOrder(t *testing.T) {
 	requireIs(t, "store after Run", a.Store(t.Context(), envelope(t, 7)), archive.ErrClosed)
 }
 
-// requireStored fails unless a holds exactly the messages numbered n, whole.
+// requireStored fails unless the archive holds exactly the messages numbered n, intact.
 func requireStored(t *testing.T, a *archive.Archive, n ...int) {
 	t.Helper()
 	var got []int
@@ -160,7 +161,7 @@ func requireStored(t *testing.T, a *archive.Archive, n ...int) {
 
 func TestGroupsWhatIsQueued(t *testing.T) {
 	g := newGate()
-	stored, told := answers()
+	stored, reports := recordReports()
 	var sizes []int
 	a := start(t, g, archive.Options{
 		Batch: 3, Stored: stored,
@@ -172,32 +173,32 @@ func TestGroupsWhatIsQueued(t *testing.T) {
 		},
 	})
 	mustStore(t, a.Archive, envelope(t, 0))
-	<-g.reached // alone: nothing else was queued, and nothing was waited for
+	<-g.started // the first insert does not wait for a full batch
 	for n := 1; n <= 4; n++ {
 		mustStore(t, a.Archive, envelope(t, n))
 	}
-	g.open <- nil
-	<-g.reached
-	g.open <- nil
-	<-g.reached
-	g.open <- nil
+	g.release <- nil
+	<-g.started
+	g.release <- nil
+	<-g.started
+	g.release <- nil
 	a.cancel()
-	if err := <-a.result; err != nil {
+	if err := <-a.runErr; err != nil {
 		t.Fatal(err)
 	}
-	requireAnswers(t, told, answer{0, nil}, answer{1, nil}, answer{2, nil}, answer{3, nil}, answer{4, nil})
+	requireReports(t, reports, report{0, nil}, report{1, nil}, report{2, nil}, report{3, nil}, report{4, nil})
 	if want := []int{1, 3, 1}; !slices.Equal(sizes, want) {
 		t.Fatalf("transactions of %v messages, want %v", sizes, want)
 	}
 }
 
-// The bound counts the batch at work too; a full queue blocks, and drops nothing.
+// Store blocks on a full queue and drops nothing. The batch being inserted counts against Options.Queue too.
 func TestFullQueueBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
 		a := start(t, g, archive.Options{Queue: 2, Batch: 1})
 		mustStore(t, a.Archive, envelope(t, 0))
-		<-g.reached
+		<-g.started
 		mustStore(t, a.Archive, envelope(t, 1))
 
 		third := make(chan error, 1)
@@ -211,13 +212,13 @@ func TestFullQueueBlocks(t *testing.T) {
 			t.Fatalf("store returned %v from a full queue", err)
 		default:
 		}
-		g.open <- nil
+		g.release <- nil
 		if err := <-third; err != nil {
 			t.Fatal(err)
 		}
 		for range 2 {
-			<-g.reached
-			g.open <- nil
+			<-g.started
+			g.release <- nil
 		}
 		synctest.Wait()
 		requireStored(t, a.Archive, 0, 1, 2)
@@ -246,12 +247,12 @@ func TestBadMessageIsRefused(t *testing.T) {
 	}
 }
 
-// The payload that a backend is given is the one received, not a copy of it, and
-// what was hashed for others is not hashed again.
+// The backend gets the received payload, not a copy. The archive shares one hash with the Envelope's other
+// consumers.
 func TestPassesTheReceivedBytes(t *testing.T) {
 	env := received(t, counters.New(), message.Aliasing, archivetest.Numbered(1, 1, 50_000).Message)
 	var rows []archive.Row
-	b := script{archive.NewMemory(), func(_ context.Context, r []archive.Row) ([]bool, error) {
+	b := insertStub{archive.NewMemory(), func(_ context.Context, r []archive.Row) ([]bool, error) {
 		rows = slices.Clone(r)
 		return make([]bool, len(r)), nil
 	}}
@@ -264,15 +265,15 @@ func TestPassesTheReceivedBytes(t *testing.T) {
 	}
 	closeArchive(t, a)
 	payload, data := rows[0].Message.GetPayload(), env.Bytes()
-	at := uintptr(unsafe.Pointer(&payload[0])) - uintptr(unsafe.Pointer(&data[0]))
-	if at >= uintptr(len(data)) {
+	offset := uintptr(unsafe.Pointer(&payload[0])) - uintptr(unsafe.Pointer(&data[0]))
+	if offset >= uintptr(len(data)) {
 		t.Fatal("the payload was copied")
 	}
 	requireCounts(t, env.Counts(), counters.Counts{Decodes: 1, DecodedBytes: uint64(len(data)), Hashes: 1, HashedBytes: 50_000})
 }
 
-// requireCounts fails unless one site of this package counted want and no other site anything, in a
-// build that counts. msgpath.lock has the site's name.
+// requireCounts fails unless counts has exactly want, all at one call site of package archive. msgpath.lock pins the
+// site's name.
 func requireCounts(t *testing.T, counts counters.Set, want counters.Counts) {
 	t.Helper()
 	if !counters.Enabled {
@@ -292,40 +293,38 @@ func TestEphemeralIsNotHashed(t *testing.T) {
 	requireCounts(t, env.Counts(), counters.Counts{Decodes: 1, DecodedBytes: uint64(len(env.Bytes()))})
 }
 
-// putsOff is a Memory that has something to do at a checkpoint.
-type putsOff struct {
+type checkpointStub struct {
 	*archive.Memory
 	err error
 }
 
-func (p putsOff) Checkpoint(context.Context) error { return p.err }
+func (p checkpointStub) Checkpoint(context.Context) error { return p.err }
 
 func TestCheckpoint(t *testing.T) {
 	full := errors.New("disk full")
 	for _, c := range []struct {
 		backend archive.Backend
 		want    error
-	}{{archive.NewMemory(), nil}, {putsOff{archive.NewMemory(), nil}, nil}, {putsOff{archive.NewMemory(), full}, full}} {
+	}{{archive.NewMemory(), nil}, {checkpointStub{archive.NewMemory(), nil}, nil}, {checkpointStub{archive.NewMemory(), full}, full}} {
 		a := newArchive(t, c.backend, archive.Options{})
 		requireIs(t, "checkpoint", a.Checkpoint(t.Context()), c.want)
 		closeArchive(t, a)
 	}
 }
 
-// selections notes what a backend is asked for.
-type selections struct {
+type selectRecorder struct {
 	archive.Backend
-	asked []archive.Selection
+	selections []archive.Selection
 }
 
-func (b *selections) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
-	b.asked = append(b.asked, s)
+func (b *selectRecorder) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+	b.selections = append(b.selections, s)
 	return b.Backend.Select(ctx, s)
 }
 
-// Has reads keys alone: no message, however large.
+// Has must select only the key, because the message may be large.
 func TestHas(t *testing.T) {
-	b := &selections{Backend: archive.NewMemory()}
+	b := &selectRecorder{Backend: archive.NewMemory()}
 	a := newArchive(t, b, archive.Options{})
 	row := archivetest.Numbered(1, 1, 8)
 	if _, err := b.Insert(t.Context(), []archive.Row{row}); err != nil {
@@ -336,7 +335,7 @@ func TestHas(t *testing.T) {
 			t.Errorf("%s: %v, %v, want %v", h, has, err, want)
 		}
 	}
-	for _, s := range b.asked {
+	for _, s := range b.selections {
 		if s.Data || s.Limit != 1 {
 			t.Errorf("selects %+v", s)
 		}

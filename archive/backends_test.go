@@ -7,33 +7,32 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// A gate is a Memory whose inserts wait to be let through, one for each value
-// sent to open, and fail with that value if it is not nil.
+// A gate is a Memory whose Insert blocks until the test sends to release. A non-nil error makes that Insert fail.
 type gate struct {
 	*archive.Memory
-	reached chan []archive.Row // each insert, when it begins
-	open    chan error
+	started chan []archive.Row // receives the rows when an Insert begins
+	release chan error
 }
 
 func newGate() *gate {
-	return &gate{Memory: archive.NewMemory(), reached: make(chan []archive.Row), open: make(chan error)}
+	return &gate{Memory: archive.NewMemory(), started: make(chan []archive.Row), release: make(chan error)}
 }
 
 func (g *gate) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
-	g.reached <- rows
-	if err := <-g.open; err != nil {
+	g.started <- rows
+	if err := <-g.release; err != nil {
 		return nil, err
 	}
 	return g.Memory.Insert(ctx, rows)
 }
 
-// A script is a Memory that does what the test says at each insert.
-type script struct {
+// An insertStub is a Memory whose Insert the test replaces.
+type insertStub struct {
 	*archive.Memory
 	insert func(ctx context.Context, rows []archive.Row) ([]bool, error)
 }
 
-func (s script) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
+func (s insertStub) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
 	return s.insert(ctx, rows)
 }
 
@@ -41,15 +40,15 @@ func (s script) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) 
 type running struct {
 	*archive.Archive
 	cancel context.CancelFunc
-	result chan error // of Run
+	runErr chan error
 }
 
 func start(t *testing.T, b archive.Backend, o archive.Options) *running {
 	t.Helper()
 	a := newArchive(t, b, o)
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{Archive: a, cancel: cancel, result: make(chan error, 1)}
-	go func() { r.result <- a.Run(ctx) }()
+	r := &running{Archive: a, cancel: cancel, runErr: make(chan error, 1)}
+	go func() { r.runErr <- a.Run(ctx) }()
 	t.Cleanup(func() { cancel(); closeArchive(t, a) })
 	return r
 }

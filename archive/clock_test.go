@@ -15,14 +15,14 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A wrong clock deletes nothing by itself. While messages with its time are stored too, it costs
-// an hour of messages for each minute.
+// A wrong clock alone must not make Retention.Age delete anything. If a message with the wrong time is stored too,
+// at most an hour's worth of messages may be lost per minute.
 func TestWrongClock(t *testing.T) {
 	const day, hours = 24 * time.Hour, 30 * 24
 	for name, c := range map[string]struct {
-		wrong, lasts time.Duration
-		stores       bool // a message with the wrong time
-		most         int64
+		skew, duration time.Duration
+		stores         bool // whether to store a message with the wrong time
+		maxLost        int64
 	}{
 		"a minute behind":            {-time.Minute, time.Hour, false, 0},
 		"a year behind":              {-365 * day, day, false, 0},
@@ -37,7 +37,7 @@ func TestWrongClock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := archive.NewMemory()
 				var rows []archive.Row
-				for i := range hours { // the oldest is as old as the retention allows at the end
+				for i := range hours { // one message per hour; the oldest is just within Retention.Age
 					at := time.Now().Add(2*day - time.Duration(i)*time.Hour)
 					rows = append(rows, archivetest.Numbered(uint64(i), at.UnixNano(), 8))
 				}
@@ -46,32 +46,32 @@ func TestWrongClock(t *testing.T) {
 				}
 				before, after := message.Key{Timestamp: rows[hours-1].Key.Timestamp - 1}, message.Key{Timestamp: rows[0].Key.Timestamp + 1}
 				time.Sleep(2 * day)
-				var wrong atomic.Int64
+				var skew atomic.Int64
 				start(t, b, archive.Options{
 					Retention: archive.Retention{Age: 30 * day},
-					Now:       func() time.Time { return time.Now().Add(time.Duration(wrong.Load())) },
+					Now:       func() time.Time { return time.Now().Add(time.Duration(skew.Load())) },
 				})
 				time.Sleep(90 * time.Second)
-				wrong.Store(int64(c.wrong))
+				skew.Store(int64(c.skew))
 				if c.stores {
-					own := archivetest.Numbered(hours, time.Now().Add(c.wrong).UnixNano(), 8)
-					if _, err := b.Insert(t.Context(), []archive.Row{own}); err != nil {
+					skewed := archivetest.Numbered(hours, time.Now().Add(c.skew).UnixNano(), 8)
+					if _, err := b.Insert(t.Context(), []archive.Row{skewed}); err != nil {
 						t.Fatal(err)
 					}
 				}
-				time.Sleep(c.lasts)
-				wrong.Store(0)
+				time.Sleep(c.duration)
+				skew.Store(0)
 				time.Sleep(2 * time.Minute)
 				left, err := b.Select(t.Context(), archive.Selection{After: &before, Before: &after, Limit: hours})
-				if lost := int64(hours - len(left)); err != nil || lost > c.most {
-					t.Errorf("%d of %d messages are lost, error %v, want at most %d", lost, hours, err, c.most)
+				if lost := int64(hours - len(left)); err != nil || lost > c.maxLost {
+					t.Errorf("%d of %d messages are lost, error %v, want at most %d", lost, hours, err, c.maxLost)
 				}
 			})
 		})
 	}
 }
 
-// A node that was off for longer than Age deletes its old messages an hour of them at a time.
+// After a downtime longer than Retention.Age, a node deletes only an hour's worth of messages per minute.
 func TestRetentionAfterAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := archive.NewMemory()
@@ -85,7 +85,7 @@ func TestRetentionAfterAbsence(t *testing.T) {
 			t.Fatal(err)
 		}
 		start(t, b, archive.Options{Retention: archive.Retention{Age: 24 * time.Hour}})
-		time.Sleep(30 * time.Second) // from here on between two passes
+		time.Sleep(30 * time.Second) // check halfway between two calls of Prune
 		for minute := range 30 {
 			if size, err := b.Size(t.Context()); err != nil || size.Messages != int64(max(25-minute, 1)) {
 				t.Errorf("minute %d: %d messages are left, error %v", minute, size.Messages, err)
@@ -95,8 +95,7 @@ func TestRetentionAfterAbsence(t *testing.T) {
 	})
 }
 
-// Messages from the future would never be the oldest: they go before all others, where there
-// is no room for all.
+// Messages from the far future would never become the oldest, so an archive over its limit deletes them first.
 func TestMessagesFromTheFuture(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	const year = 365 * 24 * time.Hour
@@ -140,7 +139,7 @@ func TestMessagesFromTheFuture(t *testing.T) {
 	}
 }
 
-// Of messages with one timestamp some are deleted. Restore refuses exactly these.
+// If Prune deletes only some of the messages that share a timestamp, Restore refuses exactly the deleted ones.
 func TestRestoreComparesWholeKeys(t *testing.T) {
 	b := archive.NewMemory()
 	var a *archive.Archive
@@ -166,17 +165,17 @@ func TestRestoreComparesWholeKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		env := received(t, counters.Set{}, message.Aliasing, r.Message)
-		requireTaken(t, r.Key.Hash.String(), a.Restore(t.Context(), env), kept)
+		checkAccepted(t, r.Key.Hash.String(), a.Restore(t.Context(), env), kept)
 	}
 }
 
-// An archive that does not store is not ready, whatever holds it up.
+// Ready fails once a message has waited over 10 s, whether Insert or Options.Stored is blocking.
 func TestReadyEndsWithAWait(t *testing.T) {
 	for name, hangs := range map[string]struct{ insert, stored bool }{"insert": {insert: true}, "consumer": {stored: true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				release := make(chan struct{})
-				b := script{Memory: archive.NewMemory()}
+				b := insertStub{Memory: archive.NewMemory()}
 				b.insert = func(ctx context.Context, rows []archive.Row) ([]bool, error) {
 					if hangs.insert {
 						<-release
@@ -199,7 +198,7 @@ func TestReadyEndsWithAWait(t *testing.T) {
 				if err := a.Ready(); err == nil || !strings.Contains(err.Error(), "waits for 11s") {
 					t.Errorf("after 11 s: got error %v, want it to say how long a message waits", err)
 				}
-				release <- struct{}{} // the others wait for 10 s more
+				release <- struct{}{} // unblock one call; the remaining messages keep waiting
 				synctest.Wait()
 				time.Sleep(11 * time.Second)
 				if a.Ready() == nil {
@@ -215,10 +214,10 @@ func TestReadyEndsWithAWait(t *testing.T) {
 	}
 }
 
-// An archive that stores more slowly than messages come is not ready either.
+// Ready also fails if inserts make progress, but a message waits over 10 s in the queue.
 func TestReadyEndsWithALongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := script{Memory: archive.NewMemory()}
+		b := insertStub{Memory: archive.NewMemory()}
 		b.insert = func(ctx context.Context, rows []archive.Row) ([]bool, error) {
 			time.Sleep(4 * time.Second)
 			return b.Memory.Insert(ctx, rows)

@@ -35,7 +35,7 @@ func Example() {
 			fmt.Println(err)
 		}
 	}
-	stop() // accepted messages are committed all the same
+	stop() // Run still commits the accepted messages
 	fmt.Println(<-ran, a.Close())
 	fmt.Println(a.Stats().Stored, "stored")
 	// Output:

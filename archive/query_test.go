@@ -7,8 +7,8 @@ import (
 	"github.com/msgpath/msgpath/archive/archivetest"
 )
 
-// fifty returns a backend with rows whose timestamps are 1 to 50.
-func fifty(t *testing.T) (archive.Backend, []archive.Row) {
+// fiftyRows returns a backend with rows whose timestamps are 1 to 50.
+func fiftyRows(t *testing.T) (archive.Backend, []archive.Row) {
 	t.Helper()
 	var rows []archive.Row
 	for i := range 50 {
@@ -22,7 +22,7 @@ func fifty(t *testing.T) (archive.Backend, []archive.Row) {
 }
 
 func TestPagesTwice(t *testing.T) {
-	b, rows := fifty(t)
+	b, rows := fiftyRows(t)
 	cursor := rows[0].Key.Hash
 	pages := start(t, b, archive.Options{}).Pages(t.Context(), archive.Query{Forward: true, Cursor: cursor[:]})
 	clear(cursor[:]) // the caller reuses its bytes
@@ -39,7 +39,7 @@ func TestPagesTwice(t *testing.T) {
 }
 
 func TestCursorOutsideTheRange(t *testing.T) {
-	b, rows := fifty(t)
+	b, rows := fiftyRows(t)
 	a := start(t, b, archive.Options{})
 	for forward, cursor := range map[bool]archive.Row{true: rows[0], false: rows[49]} {
 		p, err := a.Query(t.Context(), archive.Query{Forward: forward, Cursor: cursor.Key.Hash[:], Start: new(int64(20)), End: new(int64(25))})
@@ -50,7 +50,7 @@ func TestCursorOutsideTheRange(t *testing.T) {
 }
 
 func TestVerifyWithoutProgress(t *testing.T) {
-	b, _ := fifty(t)
+	b, _ := fiftyRows(t)
 	if damaged, err := archive.Verify(t.Context(), b, nil); err != nil || len(damaged) > 0 {
 		t.Errorf("damaged %v: %v", damaged, err)
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// rotten is a backend that has lost the key of one row.
-type rotten struct {
+// damagedBackend returns the row with the given timestamp as damaged, with a wrong key.
+type damagedBackend struct {
 	archive.Backend
 	timestamp int64
 }
 
-func newRotten(t *testing.T, messages int, damaged int64) rotten {
-	b := rotten{archive.NewMemory(), damaged}
+func newDamagedBackend(t *testing.T, messages int, damaged int64) damagedBackend {
+	b := damagedBackend{archive.NewMemory(), damaged}
 	for i := range int64(messages) {
 		key := message.Key{Timestamp: i, Hash: message.Hash{1, byte(i), byte(i >> 8)}}
 		if _, err := b.Insert(t.Context(), []archive.Row{{Key: key, Topic: "t", Message: &pb.WakuMessage{Timestamp: &i}}}); err != nil {
@@ -28,7 +28,7 @@ func newRotten(t *testing.T, messages int, damaged int64) rotten {
 	return b
 }
 
-func (b rotten) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+func (b damagedBackend) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
 	rows, err := b.Backend.Select(ctx, s)
 	for i := range rows {
 		if rows[i].Key.Timestamp == b.timestamp {
@@ -41,7 +41,7 @@ func (b rotten) Select(ctx context.Context, s archive.Selection) ([]archive.Row,
 func TestKeysLeavesOutDamagedRows(t *testing.T) {
 	for _, damaged := range []int64{5, 511} {
 		n := 0
-		for _, err := range archive.Keys(t.Context(), newRotten(t, 1000, damaged)) {
+		for _, err := range archive.Keys(t.Context(), newDamagedBackend(t, 1000, damaged)) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,44 +53,44 @@ func TestKeysLeavesOutDamagedRows(t *testing.T) {
 	}
 }
 
-// overtaken is a shared database, which another archive empties as soon as this one has found it too large.
-type overtaken struct {
+// emptiedBackend simulates a shared database that another archive empties right after Size exceeds maxBytes.
+type emptiedBackend struct {
 	archive.Backend
 	selects atomic.Int64
 }
 
 const (
-	overtakenBytes = 1000
-	endless        = 10_000 // selects
+	maxBytes   = 1000
+	maxSelects = 10_000 // more indicates an endless loop
 )
 
-func (b *overtaken) Size(ctx context.Context) (archive.Size, error) {
+func (b *emptiedBackend) Size(ctx context.Context) (archive.Size, error) {
 	size, err := b.Backend.Size(ctx)
 	for key := range archive.Keys(ctx, b.Backend) {
-		if size.Bytes > overtakenBytes {
+		if size.Bytes > maxBytes {
 			err = errors.Join(err, b.Delete(ctx, []message.Key{key}))
 		}
 	}
 	return size, err
 }
 
-func (b *overtaken) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
-	if b.selects.Add(1) > endless {
+func (b *emptiedBackend) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+	if b.selects.Add(1) > maxSelects {
 		return nil, errors.New("too many selects")
 	}
 	return b.Backend.Select(ctx, s)
 }
 
 func TestInsertGoesOnIfAnotherArchiveMadeRoom(t *testing.T) {
-	b := &overtaken{Backend: archive.NewMemory()}
-	a := start(t, b, archive.Options{Retention: archive.Retention{Bytes: overtakenBytes}, Logger: quiet()})
+	b := &emptiedBackend{Backend: archive.NewMemory()}
+	a := start(t, b, archive.Options{Retention: archive.Retention{Bytes: maxBytes}, Logger: quietLogger()})
 	for n := range 50 {
 		mustStore(t, a.Archive, envelope(t, n))
 		if err := a.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if b.selects.Load() > endless {
+	if b.selects.Load() > maxSelects {
 		t.Error("an insert keeps looking for messages to delete")
 	}
 }

@@ -18,12 +18,11 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// Retention runs when the archive begins and at each interval, by the clock that it
-// is given, and a pass that fails is made up for by the next. What is young beside the
-// newest message stays, however old it gets.
+// Run calls Prune at the start and at each interval, and the next call makes up for a failed one. Age is measured
+// from the newest message that is not ahead of Options.Now, so the last three messages never expire.
 func TestRetentionRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &failing{Memory: archive.NewMemory()}
+		b := &failingDeleter{Memory: archive.NewMemory()}
 		var rows []archive.Row
 		begin := time.Now()
 		for i := range 10 { // 0 to 9 minutes from now
@@ -35,10 +34,10 @@ func TestRetentionRuns(t *testing.T) {
 		a := start(t, b, archive.Options{
 			Retention: archive.Retention{Age: 150 * time.Second, Interval: time.Minute}, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		})
-		time.Sleep(30 * time.Second) // from here on between two of its looks
+		time.Sleep(30 * time.Second) // check halfway between two calls of Prune
 		for minute := range 14 {
 			want := min(max(minute-2, 0), 7)
-			if minute == 5 { // that of this minute failed
+			if minute == 5 { // this minute's Prune failed
 				want = 2
 			}
 			synctest.Wait()
@@ -55,14 +54,13 @@ func TestRetentionRuns(t *testing.T) {
 	})
 }
 
-// failing is a Memory whose deletions fail while the test says so.
-type failing struct {
+type failingDeleter struct {
 	*archive.Memory
 	fail  atomic.Bool
 	panic atomic.Bool
 }
 
-func (f *failing) Delete(ctx context.Context, keys []message.Key) error {
+func (f *failingDeleter) Delete(ctx context.Context, keys []message.Key) error {
 	if f.panic.Load() {
 		panic("deletion")
 	}
@@ -73,7 +71,7 @@ func (f *failing) Delete(ctx context.Context, keys []message.Key) error {
 }
 
 func TestPruneTellsWhatFailed(t *testing.T) {
-	b := &failing{Memory: archive.NewMemory()}
+	b := &failingDeleter{Memory: archive.NewMemory()}
 	a := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 1}, Logger: slog.New(slog.DiscardHandler)})
 	defer closeArchive(t, a)
 	if _, err := b.Insert(t.Context(), []archive.Row{archivetest.Numbered(1, 1, 8), archivetest.Numbered(2, 2, 8)}); err != nil {
@@ -111,10 +109,10 @@ func TestRetentionRefuses(t *testing.T) {
 	}
 }
 
-// Two archives over one database, whose looks fall together, delete together what one
-// would: the other deletes between what this one asks.
+// Two archives that prune one database at once must not delete more than one archive would. The second archive
+// prunes between the first archive's reads.
 func TestRetentionOfTwoArchives(t *testing.T) {
-	b := &between{Memory: archive.NewMemory()}
+	b := &hookBackend{Memory: archive.NewMemory()}
 	var rows []archive.Row
 	for i := range 15 {
 		rows = append(rows, archivetest.Numbered(uint64(i), int64(i), 8))
@@ -124,7 +122,7 @@ func TestRetentionOfTwoArchives(t *testing.T) {
 	}
 	o := archive.Options{Retention: archive.Retention{Count: 10}, Logger: slog.New(slog.DiscardHandler)}
 	first, second := newArchive(t, b, o), newArchive(t, b.Memory, o)
-	b.step = func() {
+	b.hook = func() {
 		if err := second.Prune(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -140,26 +138,24 @@ func TestRetentionOfTwoArchives(t *testing.T) {
 	closeArchive(t, second)
 }
 
-// between is a Memory in which something happens before each size is told, and after
-// each selection.
-type between struct {
+// hookBackend calls hook before and after each Size, and after each Select.
+type hookBackend struct {
 	*archive.Memory
-	step func()
+	hook func()
 }
 
-func (b *between) Size(ctx context.Context) (archive.Size, error) {
-	b.step()
-	defer b.step()
+func (b *hookBackend) Size(ctx context.Context) (archive.Size, error) {
+	b.hook()
+	defer b.hook()
 	return b.Memory.Size(ctx)
 }
 
-func (b *between) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
-	defer b.step()
+func (b *hookBackend) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+	defer b.hook()
 	return b.Memory.Select(ctx, s)
 }
 
-// A great many old messages do not keep an archive from its work while they are
-// deleted (nwaku#2278): it is ready and stores meanwhile.
+// An archive stays ready and keeps storing while it deletes a large backlog of old messages (nwaku#2278).
 func TestRetentionOfManyAtTheStart(t *testing.T) {
 	const old = 200_000
 	b := archive.NewMemory()
@@ -168,7 +164,7 @@ func TestRetentionOfManyAtTheStart(t *testing.T) {
 		key := message.Key{Timestamp: int64(i), Hash: message.Hash{byte(i), byte(i >> 8), byte(i >> 16)}}
 		rows[i] = archive.Row{Key: key, Topic: archivetest.Topic, Message: &pb.WakuMessage{ContentTopic: "t", Timestamp: &key.Timestamp}}
 	}
-	rows = append(rows, archivetest.Numbered(1, time.Now().UnixNano(), 8)) // the others are old beside it
+	rows = append(rows, archivetest.Numbered(1, time.Now().UnixNano(), 8)) // Age is measured from this message
 	if _, err := b.Insert(t.Context(), rows); err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +174,7 @@ func TestRetentionOfManyAtTheStart(t *testing.T) {
 		Retention: archive.Retention{Age: time.Hour}, Logger: slog.New(slog.DiscardHandler),
 		Stored: func(*message.Envelope, error) { stored <- a.Stats().Pruned },
 	})
-	if err := a.Store(t.Context(), seal(t, &pb.WakuMessage{Timestamp: at(time.Now(), 0)})); err != nil {
+	if err := a.Store(t.Context(), seal(t, &pb.WakuMessage{Timestamp: stampAt(time.Now(), 0)})); err != nil {
 		t.Fatal(err)
 	}
 	if pruned := <-stored; pruned >= old || a.Ready() != nil {
@@ -192,25 +188,25 @@ func TestRetentionOfManyAtTheStart(t *testing.T) {
 	}
 }
 
-// contested is a backend that other nodes share.
-type contested struct {
+// pruneGate simulates a backend that other nodes share.
+type pruneGate struct {
 	*archive.Memory
 	wait atomic.Int64 // a time.Duration
-	lost atomic.Bool
+	fail atomic.Bool
 }
 
-func (c *contested) MayPrune(context.Context) (time.Duration, error) {
-	if c.lost.Load() {
+func (c *pruneGate) MayPrune(context.Context) (time.Duration, error) {
+	if c.fail.Load() {
 		return 0, errors.New("no claim")
 	}
 	return time.Duration(c.wait.Load()), nil
 }
 
-// While a shared backend says no or not yet, neither a pass nor an insert deletes, and inserts go on.
+// While MayPrune fails or asks to wait, inserts continue, but neither Prune nor an insert deletes anything.
 func TestRetentionAsksASharedBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &contested{Memory: archive.NewMemory()}
-		b.lost.Store(true)
+		b := &pruneGate{Memory: archive.NewMemory()}
+		b.fail.Store(true)
 		a := start(t, b, archive.Options{Retention: archive.Retention{Bytes: 1000}, Logger: slog.New(slog.DiscardHandler)})
 		stored := int64(0)
 		store := func() {
@@ -227,7 +223,7 @@ func TestRetentionAsksASharedBackend(t *testing.T) {
 		}
 		store()
 		b.wait.Store(int64(time.Second))
-		b.lost.Store(false)
+		b.fail.Store(false)
 		store()
 		b.wait.Store(0)
 		time.Sleep(2 * time.Second)
@@ -245,7 +241,7 @@ func TestAgeBesideUnstampedMessages(t *testing.T) {
 		for i := range byte(40) {
 			mustStore(t, a.Archive,
 				seal(t, &pb.WakuMessage{ContentTopic: "unstamped", Payload: []byte{i}}),
-				seal(t, &pb.WakuMessage{ContentTopic: "stamped", Timestamp: at(time.Now(), 0)}))
+				seal(t, &pb.WakuMessage{ContentTopic: "stamped", Timestamp: stampAt(time.Now(), 0)}))
 			time.Sleep(time.Minute)
 		}
 		if size, err := b.Size(t.Context()); err != nil || size.Messages != 3 {
@@ -254,7 +250,7 @@ func TestAgeBesideUnstampedMessages(t *testing.T) {
 	})
 }
 
-// miscounted is a backend whose size is too large until a slow recount has ended.
+// miscounted is a backend that overstates its size until it has recounted its rows, which takes a minute.
 type miscounted struct {
 	archive.Backend
 	corrected atomic.Bool
@@ -289,7 +285,8 @@ func TestRecountDelaysOnlyDeletions(t *testing.T) {
 	})
 }
 
-// Store sync begins during the recount. It must not bring back what the retention has deleted before the start.
+// Store sync starts while the backend still recounts its rows. The floor, below which Restore refuses keys, must be
+// set by then, or sync would bring back messages that were pruned before the restart.
 func TestFloorDoesNotWaitForRecount(t *testing.T) {
 	for name, c := range map[string]struct {
 		retention archive.Retention
@@ -308,11 +305,11 @@ func TestFloorDoesNotWaitForRecount(t *testing.T) {
 				if _, err := b.Insert(t.Context(), rows); err != nil {
 					t.Fatal(err)
 				}
-				a := start(t, b, archive.Options{Retention: c.retention, PruneAfter: make(chan struct{})}) // no pass sets the floor
+				a := start(t, b, archive.Options{Retention: c.retention, PruneAfter: make(chan struct{})}) // Prune never runs
 				synctest.Wait()
-				requireTaken(t, "an older message during the recount", a.Restore(t.Context(), envelope(t, 1)), false)
+				checkAccepted(t, "an older message during the recount", a.Restore(t.Context(), envelope(t, 1)), false)
 				time.Sleep(2 * time.Minute)
-				requireTaken(t, "an older message after the recount", a.Restore(t.Context(), envelope(t, 1)), !c.staysFull)
+				checkAccepted(t, "an older message after the recount", a.Restore(t.Context(), envelope(t, 1)), !c.staysFull)
 			})
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// padded returns a message with every field, and an unknown one of a size.
+// padded returns a message with every field, and an unknown field of size bytes.
 func padded(size int) *pb.WakuMessage {
 	m := &pb.WakuMessage{
 		Payload: []byte("payload"), ContentTopic: "topic", Meta: []byte("meta"), RateLimitProof: []byte("proof"),
@@ -26,7 +26,7 @@ func padded(size int) *pb.WakuMessage {
 	return m
 }
 
-// The other consumers of an Envelope read its message while the archive strips and copies it.
+// Memory must strip unknown fields from a copy, because the Envelope's other consumers still read the original.
 func TestMemoryLeavesTheSharedMessage(t *testing.T) {
 	for _, size := range []int{10, 10_000} {
 		env := received(t, counters.Set{}, message.Aliasing, padded(size))
@@ -42,7 +42,7 @@ func TestMemoryLeavesTheSharedMessage(t *testing.T) {
 	}
 }
 
-// Not even a pointer to a scalar field may remain, because the decoded message refers to its buffer.
+// Even a pointer to a scalar field would keep the decoded message, and so its buffer, in memory.
 func TestPaddedBufferIsFreed(t *testing.T) {
 	env := received(t, counters.Set{}, message.Aliasing, padded(10_000))
 	buffer := weak.Make(&env.Bytes()[0])
@@ -53,7 +53,7 @@ func TestPaddedBufferIsFreed(t *testing.T) {
 	runtime.KeepAlive(row)
 }
 
-// The archive reuses the slices of a batch, which must not keep its messages in memory.
+// The archive reuses its batch slices, so it must clear them after each commit.
 func TestCommittedBatchIsFreed(t *testing.T) {
 	a, env := newArchive(t, archive.NewMemory(), archive.Options{}), envelope(t, 1)
 	buffer := weak.Make(&env.Bytes()[0])
@@ -67,7 +67,7 @@ func TestCommittedBatchIsFreed(t *testing.T) {
 
 // The loop over Pages runs after Pages has returned, when the caller may have reused any part of its Query.
 func TestPagesKeepsNothingOfItsQuery(t *testing.T) {
-	b, rows := fifty(t)
+	b, rows := fiftyRows(t)
 	a := start(t, b, archive.Options{})
 	for name, reuse := range map[string]func(archive.Query){
 		"hashes":         func(q archive.Query) { clear(q.Hashes) },
