@@ -269,6 +269,8 @@ func TestPassesTheReceivedBytes(t *testing.T) {
 	if offset >= uintptr(len(data)) {
 		t.Fatal("the payload was copied")
 	}
+	_, err := env.Hash(counters.Site{})
+	requireIs(t, "hash for another consumer", err, nil)
 	requireCounts(t, env.Counts(), counters.Counts{Decodes: 1, DecodedBytes: uint64(len(data)), Hashes: 1, HashedBytes: 50_000})
 }
 

@@ -24,7 +24,8 @@ func TestRetentionRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &failingDeleter{Memory: archive.NewMemory()}
 		var rows []archive.Row
-		begin := time.Now()
+		now := func() time.Time { return time.Now().Add(time.Hour) }
+		begin := now()
 		for i := range 10 { // 0 to 9 minutes from now
 			rows = append(rows, archivetest.Numbered(uint64(i), begin.Add(time.Duration(i)*time.Minute).UnixNano(), 8))
 		}
@@ -32,9 +33,13 @@ func TestRetentionRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := start(t, b, archive.Options{
-			Retention: archive.Retention{Age: 150 * time.Second, Interval: time.Minute}, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+			Retention: archive.Retention{Age: 150 * time.Second, Interval: time.Minute}, Now: now,
+			Logger: slog.New(slog.DiscardHandler),
 		})
 		time.Sleep(30 * time.Second) // check halfway between two calls of Prune
+		if b.gateCalls.Load() == 0 {
+			t.Error("Run did not call Prune at the start")
+		}
 		for minute := range 14 {
 			want := min(max(minute-2, 0), 7)
 			if minute == 5 { // this minute's Prune failed
@@ -58,6 +63,13 @@ type failingDeleter struct {
 	*archive.Memory
 	fail  atomic.Bool
 	panic atomic.Bool
+
+	gateCalls atomic.Int64 // calls of MayPrune, which each Prune makes
+}
+
+func (f *failingDeleter) MayPrune(context.Context) (time.Duration, error) {
+	f.gateCalls.Add(1)
+	return 0, nil
 }
 
 func (f *failingDeleter) Delete(ctx context.Context, keys []message.Key) error {
@@ -112,6 +124,13 @@ func TestRetentionRefuses(t *testing.T) {
 // Two archives that prune one database at once must not delete more than one archive would. The second archive
 // prunes between the first archive's reads.
 func TestRetentionOfTwoArchives(t *testing.T) {
+	for skip, calls := 0, 1; skip < calls; skip++ {
+		calls = pruneInterleaved(t, skip)
+	}
+}
+
+// pruneInterleaved lets the second archive prune once skip hook calls have passed. It returns the total of calls.
+func pruneInterleaved(t *testing.T, skip int) (calls int) {
 	b := &hookBackend{Memory: archive.NewMemory()}
 	var rows []archive.Row
 	for i := range 15 {
@@ -123,6 +142,10 @@ func TestRetentionOfTwoArchives(t *testing.T) {
 	o := archive.Options{Retention: archive.Retention{Count: 10}, Logger: slog.New(slog.DiscardHandler)}
 	first, second := newArchive(t, b, o), newArchive(t, b.Memory, o)
 	b.hook = func() {
+		calls++
+		if calls <= skip {
+			return
+		}
 		if err := second.Prune(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -132,10 +155,11 @@ func TestRetentionOfTwoArchives(t *testing.T) {
 	}
 	size, err := b.Memory.Size(t.Context())
 	if err != nil || size.Messages != 10 {
-		t.Errorf("%d messages are left, error %v, want 10", size.Messages, err)
+		t.Errorf("skip %d: %d messages are left, error %v, want 10", skip, size.Messages, err)
 	}
 	closeArchive(t, first)
 	closeArchive(t, second)
+	return calls
 }
 
 // hookBackend calls hook before and after each Size, and after each Select.
