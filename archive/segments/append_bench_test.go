@@ -6,24 +6,23 @@ import (
 	"testing"
 )
 
-// BenchmarkAppend appends 640 KiB to a segment that grows, from the memory that a Dir
-// writes from on this system and from Go's own, and does so beside goroutines that
-// compute. Run it with -cpu=4 -count=5 or so, so that the appends have a thread, on a
-// quiet machine with 2 cores.
+// BenchmarkAppend appends 640 KiB at a time to a segment. It compares the write buffer that a Dir uses on this system
+// with one on Go's heap, with and without busy goroutines. Run it on a quiet machine with 2 cores, with about -cpu=4
+// -count=5, so that the appends have a thread.
 func BenchmarkAppend(b *testing.B) {
-	ours := newBuffer
-	defer func() { newBuffer = ours }()
+	systemBuffer := newBuffer
+	defer func() { newBuffer = systemBuffer }()
 	for _, memory := range []struct {
 		name string
 		new  func() ([]byte, func() error)
-	}{{"huge page", ours}, {"small pages", heapBuffer}} {
+	}{{"huge page", systemBuffer}, {"small pages", heapBuffer}} {
 		for _, busy := range []struct {
 			name       string
 			goroutines int
 		}{{"idle", 0}, {"busy", 2}} {
 			b.Run(memory.name+"/"+busy.name, func(b *testing.B) {
 				newBuffer = memory.new
-				defer compute(busy.goroutines)()
+				defer burnCPU(busy.goroutines)()
 				benchmarkAppend(b)
 			})
 		}
@@ -48,8 +47,8 @@ func benchmarkAppend(b *testing.B) {
 	}
 }
 
-// compute keeps so many cores busy until it is stopped.
-func compute(goroutines int) (stop func()) {
+// burnCPU runs busy loops in goroutines until stop is called.
+func burnCPU(goroutines int) (stop func()) {
 	var done atomic.Bool
 	var sum atomic.Uint64
 	var all sync.WaitGroup

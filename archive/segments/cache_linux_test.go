@@ -7,9 +7,9 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/pagecache"
 )
 
-// What is on the disk leaves the cache, and is read from the disk after that.
+// Uncache drops an fsynced segment from the page cache, so that the next read comes from the disk.
 func TestUncache(t *testing.T) {
-	d, file, places := appended(t)
+	d, file, places := filledDir(t)
 	if err := d.Sync(1); err != nil {
 		t.Fatal(err)
 	}
@@ -17,7 +17,7 @@ func TestUncache(t *testing.T) {
 	if !pagecache.Cached(t, file) {
 		t.Fatal("what was read is not in the cache")
 	}
-	const attempts = 10_000 // the kernel leaves a page that is in use at the moment
+	const attempts = 10_000 // the kernel does not drop a page that is in use
 	for n := 0; pagecache.Cached(t, file); n++ {
 		if n == attempts {
 			t.Fatal("it is in the cache still")

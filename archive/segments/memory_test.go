@@ -10,8 +10,8 @@ import (
 
 func TestMemory(t *testing.T) {
 	m := segments.NewMemory()
-	first, second, tail := []byte("first"), []byte("the second"), []byte("other")
-	if err := m.Append(segments.Place{Segment: 1}, tail); err != nil { // of a batch that was not committed
+	first, second, uncommitted := []byte("first"), []byte("the second"), []byte("other")
+	if err := m.Append(segments.Place{Segment: 1}, uncommitted); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Append(segments.Place{Segment: 1}, first, second); err != nil {
@@ -19,7 +19,7 @@ func TestMemory(t *testing.T) {
 	}
 	for _, want := range []struct {
 		at      segments.Place
-		payload []byte // nil: there is none
+		payload []byte // nil if Read must fail
 	}{
 		{segments.Place{Segment: 1, Length: 5}, first},
 		{segments.Place{Segment: 1, Offset: 5, Length: 10}, second},

@@ -10,15 +10,14 @@ import (
 	"testing"
 )
 
-// names returns a folder, and counts how often it is synchronised; refuse says
-// what that comes to.
-func names(t *testing.T, path string, refuse *error) (d *Dir, folder *int) {
+// dirCountingSyncs returns a Dir at path that counts the fsyncs of its folder. They return *syncErr.
+func dirCountingSyncs(t *testing.T, path string, syncErr *error) (d *Dir, folderSyncs *int) {
 	t.Helper()
-	d, folder = New(path), new(int)
+	d, folderSyncs = New(path), new(int)
 	d.syncFile = func(name string) error {
 		if name == path {
-			*folder++
-			return *refuse
+			*folderSyncs++
+			return *syncErr
 		}
 		return SyncFile(name)
 	}
@@ -27,7 +26,7 @@ func names(t *testing.T, path string, refuse *error) (d *Dir, folder *int) {
 			t.Error(err)
 		}
 	})
-	return d, folder
+	return d, folderSyncs
 }
 
 func mustAppend(t *testing.T, d *Dir, segment int64) {
@@ -37,17 +36,16 @@ func mustAppend(t *testing.T, d *Dir, segment int64) {
 	}
 }
 
-// The name of each segment is brought to the disk once, whoever gave it, and again
-// where that failed.
+// Sync fsyncs each segment's directory entry once, even if another Dir created it, and retries after a failure.
 func TestNamesAreSynchronised(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
-	var refuse error
-	first, _ := names(t, path, &refuse)
+	var syncErr error
+	first, _ := dirCountingSyncs(t, path, &syncErr)
 	mustAppend(t, first, 1)
-	other, folder := names(t, path, &refuse) // it appends nothing: a crash came, or another process did
+	other, folderSyncs := dirCountingSyncs(t, path, &syncErr) // appends nothing, like a restarted or second process
 	for _, step := range []struct {
 		segment int64
-		refuse  error
+		syncErr error
 		want    int
 	}{
 		{1, fs.ErrInvalid, 1},
@@ -59,18 +57,18 @@ func TestNamesAreSynchronised(t *testing.T) {
 		{2, nil, 4},
 	} {
 		mustAppend(t, first, step.segment)
-		refuse = step.refuse
-		if err := other.Sync(step.segment); !errors.Is(err, step.refuse) || *folder != step.want {
-			t.Fatalf("sync of segment %d: %v, and %d of the folder, want %v and %d", step.segment, err, *folder, step.refuse, step.want)
+		syncErr = step.syncErr
+		if err := other.Sync(step.segment); !errors.Is(err, step.syncErr) || *folderSyncs != step.want {
+			t.Fatalf("sync of segment %d: %v, and %d of the folder, want %v and %d",
+				step.segment, err, *folderSyncs, step.syncErr, step.want)
 		}
 	}
 }
 
-// Nobody is told that names are on the disk while somebody else still brings them
-// there, and perhaps cannot.
+// Sync must not report success while a concurrent Sync is still fsyncing the folder, since that fsync may fail.
 func TestNamesAreWaitedFor(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
-	begun, refused := make(chan bool), make(chan error)
+	begun, syncErrs := make(chan bool), make(chan error)
 	d := New(path)
 	defer func() {
 		if err := d.Close(); err != nil {
@@ -83,26 +81,25 @@ func TestNamesAreWaitedFor(t *testing.T) {
 			return nil
 		}
 		begun <- true
-		return <-refused
+		return <-syncErrs
 	}
 	results := make(chan error, 2)
 	for range 2 {
 		go func() { results <- d.Sync(1) }()
 	}
-	for range 2 { // each tries for itself: the first did not bring them there
+	for range 2 { // the first fsync fails, so the second Sync makes its own
 		<-begun
 		if len(results) == 2 {
 			t.Fatal("both have ended")
 		}
-		refused <- fs.ErrInvalid
+		syncErrs <- fs.ErrInvalid
 		if err := <-results; !errors.Is(err, fs.ErrInvalid) {
 			t.Fatalf("got %v, want %v", err, fs.ErrInvalid)
 		}
 	}
 }
 
-// The folder's own name is on the disk before the first append: so one that is
-// missing was not taken by a loss of power.
+// The first Append fsyncs the new folder's parent, so a missing folder is never the result of a power loss.
 func TestFolderIsNamedAtOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	d := New(path)
@@ -113,7 +110,7 @@ func TestFolderIsNamedAtOnce(t *testing.T) {
 	}
 }
 
-// A process that was killed may have created the folder and not fsynced its name.
+// Sync also fsyncs the parent of an existing folder: the process that created it may have been killed before doing so.
 func TestFolderOfAnotherIsNamed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	if err := os.Mkdir(path, 0o755); err != nil {
@@ -172,7 +169,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// The rest of the last block of a large append has none of the bytes of the append before it.
+// A large append pads its last block with zeros, not with bytes that the previous append left in the buffer.
 func TestPaddingIsZeros(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	d := New(path)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPayloadOutlastsTheNextRead(t *testing.T) {
-	d, _, places := appended(t)
+	d, _, places := filledDir(t)
 	first, err := d.Read(places[9])
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestPayloadOutlastsTheNextRead(t *testing.T) {
 	}
 }
 
-// Large appends pass through a buffer, which each must have to itself: within a folder, and among folders.
+// Large appends pass through a buffer. No two may use it at once, whether in one Dir or in several.
 func TestConcurrentLargeAppends(t *testing.T) {
 	const folders, writers, appends = 2, 4, 4
 	var all sync.WaitGroup
@@ -52,7 +52,7 @@ func TestConcurrentLargeAppends(t *testing.T) {
 	all.Wait()
 }
 
-// The buffer may be mapped memory, whose address can have another owner by the second Close.
+// A second Close must not unmap the write buffer again: its address may have been reused.
 func TestSecondCloseAfterLargeAppend(t *testing.T) {
 	d := segments.New(filepath.Join(t.TempDir(), "payloads"))
 	if err := d.Append(segments.Place{Segment: 1}, make([]byte, segments.DirectBytes)); err != nil {

@@ -14,9 +14,8 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-// appended returns a folder with payloads of 0 to 9 bytes in one segment, and
-// their places.
-func appended(t *testing.T) (d *segments.Dir, file string, places []segments.Place) {
+// filledDir returns a Dir with payloads of 0 to 9 bytes (45 in all) in one segment, that file, and their places.
+func filledDir(t *testing.T) (d *segments.Dir, file string, places []segments.Place) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "payloads")
 	d = segments.New(path)
@@ -38,14 +37,13 @@ func appended(t *testing.T) (d *segments.Dir, file string, places []segments.Pla
 
 func payload(size int) []byte { return bytes.Repeat([]byte{byte(size)}, size) }
 
-// requireRead fails unless exactly those payloads can be read that end at intact
-// or before, whole.
-func requireRead(t *testing.T, d *segments.Dir, places []segments.Place, intact int64) {
+// requireRead fails unless the payloads within the first intactBytes read correctly, and the others give ErrDamaged.
+func requireRead(t *testing.T, d *segments.Dir, places []segments.Place, intactBytes int64) {
 	t.Helper()
 	for size, p := range places {
 		got, err := d.Read(p)
 		switch {
-		case p.End() > intact:
+		case p.End() > intactBytes:
 			if !errors.Is(err, segments.ErrDamaged) || got != nil {
 				t.Fatalf("%d bytes at %d: %v, %v, want %v", p.Length, p.Offset, got, err, segments.ErrDamaged)
 			}
@@ -56,16 +54,16 @@ func requireRead(t *testing.T, d *segments.Dir, places []segments.Place, intact 
 }
 
 func TestReadsWhatWasAppended(t *testing.T) {
-	d, _, places := appended(t)
+	d, _, places := filledDir(t)
 	requireRead(t, d, places, 45)
 	if err := d.Sync(1); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A file cut at any length gives the payloads in front of the cut and no others.
+// After Cut, exactly the payloads before the cut can be read.
 func TestCutAtEveryLength(t *testing.T) {
-	d, file, places := appended(t)
+	d, file, places := filledDir(t)
 	for length := int64(45); length >= 0; length-- {
 		if err := d.Cut(1, length); err != nil {
 			t.Fatal(err)
@@ -83,9 +81,9 @@ func TestCutAtEveryLength(t *testing.T) {
 	}
 }
 
-// Any byte that differs is seen by the payload that it belongs to.
+// A changed byte fails the Read of the payload that contains it, and of no other.
 func TestEveryByteIsChecked(t *testing.T) {
-	d, file, places := appended(t)
+	d, file, places := filledDir(t)
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +104,7 @@ func TestEveryByteIsChecked(t *testing.T) {
 }
 
 func TestPlacesThatNothingWasAppendedTo(t *testing.T) {
-	d, _, _ := appended(t)
+	d, _, _ := filledDir(t)
 	for _, p := range []segments.Place{
 		{Segment: 2, Length: 1},
 		{Segment: 1, Offset: -1, Length: 1},
@@ -127,7 +125,7 @@ func TestPlacesThatNothingWasAppendedTo(t *testing.T) {
 }
 
 func TestClosed(t *testing.T) {
-	d, _, places := appended(t)
+	d, _, places := filledDir(t)
 	for range 2 {
 		if err := d.Close(); err != nil {
 			t.Fatal(err)
@@ -140,7 +138,7 @@ func TestClosed(t *testing.T) {
 
 // One goroutine appends, over several segments, while others sync and read.
 func TestConcurrentUse(t *testing.T) {
-	d, _, places := appended(t)
+	d, _, places := filledDir(t)
 	var wait sync.WaitGroup
 	wait.Go(func() {
 		for n := range int64(200) {
@@ -186,7 +184,7 @@ func Example() {
 	// true
 }
 
-// pattern returns bytes that differ from place to place and from n to n.
+// pattern returns n bytes that depend on their position and on n.
 func pattern(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -195,8 +193,8 @@ func pattern(n int) []byte {
 	return b
 }
 
-// Large appends go around the page cache, in writes of a bounded size, and what
-// they wrote is what anybody reads: also beside small ones, and over what was there.
+// Large appends bypass the page cache, in writes of a bounded size. Their payloads must read back correctly, even next
+// to small appends and where they overwrite earlier bytes.
 func TestLargeAppends(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	d := segments.New(path)
@@ -214,7 +212,7 @@ func TestLargeAppends(t *testing.T) {
 	} {
 		end = (end + block - 1) / block * block
 		at := segments.Place{Segment: 1, Offset: end}
-		if err := d.Append(at, pattern(6<<20)); err != nil { // of a batch that was not committed
+		if err := d.Append(at, pattern(6<<20)); err != nil { // an uncommitted batch, to be overwritten
 			t.Fatal(err)
 		}
 		var batch [][]byte
@@ -240,7 +238,7 @@ func TestLargeAppends(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	d, file, places := appended(t)
+	d, file, places := filledDir(t)
 	folder := filepath.Dir(file)
 	if err := d.Append(segments.Place{Segment: 12}, payload(3)); err != nil {
 		t.Fatal(err)
