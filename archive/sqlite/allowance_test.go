@@ -18,7 +18,7 @@ const (
 
 const earlierMessages = 4000
 
-// withLongTopics returns rows of which few make a large index.
+// withLongTopics returns rows with long content topics, so that few rows make a large index.
 func withLongTopics(from, n int) (rows []archive.Row) {
 	for i := from; i < from+n; i++ {
 		row := archivetest.Numbered(uint64(i), int64(i), 8)
@@ -28,13 +28,13 @@ func withLongTopics(from, n int) (rows []archive.Row) {
 	return rows
 }
 
-// earlierArchive writes a file with an earlier schema, and returns the size that its release counted.
+// earlierArchive writes a file, downgrades its schema, and returns its Size before any migration.
 func earlierArchive(t *testing.T, file, downgrade string) archive.Size {
 	t.Helper()
 	d := openFile(t, Options{}, file)
 	mustInsert(t, d, withLongTopics(0, earlierMessages))
 	must(t, d.Close())
-	asEarlierRelease(t, file, downgrade)()
+	execRaw(t, file, downgrade)()
 	d = openFile(t, Options{ReadOnly: true}, file)
 	size, err := d.Size(t.Context())
 	must(t, errors.Join(err, d.Close()))
@@ -58,7 +58,7 @@ func startWithLimit(t *testing.T, file string, limit int64, rows []archive.Row) 
 }
 
 func TestFullArchiveSurvivesItsMigration(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	for name, downgrade := range map[string]string{"version 5": toVersion5, "version 6": toVersion6} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// requireIntact fails unless everything in an archive is whole, and returns the keys.
+// requireIntact fails if a message, page or index of d is damaged. It returns the keys of d.
 func requireIntact(t *testing.T, d *Database) (keys map[message.Key]bool) {
 	t.Helper()
 	damaged, err := archive.Verify(t.Context(), d, func(int64) {})
@@ -35,19 +35,19 @@ func requireIntact(t *testing.T, d *Database) (keys map[message.Key]bool) {
 	return keys
 }
 
-// While messages are inserted and the oldest deleted, with the segments of their payloads, each copy has
-// all that was stored when it was begun, and is not deleted. A node can go on with it.
+// Backup runs while messages are inserted and the oldest are deleted, with their segments. Each copy must have every
+// message that was stored when the backup began and is not yet deleted, and must accept inserts.
 func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel()
 	const copies, batch, kept = 8, 8, 400
 	dir := t.TempDir()
-	o := small
+	o := smallLimits
 	o.inlineBytes, o.segmentBytes = 2000, 50_000
 	d := openFile(t, o, filepath.Join(dir, "archive.db"))
 
 	var mu sync.Mutex
 	var stored []archive.Row // ascending
-	var failure error
+	var loadErr error
 	began, end := make(chan struct{}), make(chan struct{})
 	var load sync.WaitGroup
 	load.Go(func() {
@@ -70,7 +70,7 @@ func TestBackupUnderLoad(t *testing.T) {
 			if err == nil && len(excess) > 0 {
 				err = d.Delete(context.Background(), keysOf(excess))
 			}
-			if failure = errors.Join(failure, err); failure != nil {
+			if loadErr = errors.Join(loadErr, err); loadErr != nil {
 				return
 			}
 			if n == kept {
@@ -112,17 +112,16 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 	close(end)
 	load.Wait()
-	if failure != nil {
-		t.Error(failure)
+	if loadErr != nil {
+		t.Error(loadErr)
 	}
 }
 
-// Segments that the node removes before they are copied, and payloads whose space it frees, cost no other
-// messages than those that it deletes.
+// If a Delete removes segments or frees payloads before Backup has copied them, the copy lacks only the deleted rows.
 func TestBackupBesideDeletions(t *testing.T) {
 	name, to := filepath.Join(t.TempDir(), "archive.db"), filepath.Join(t.TempDir(), "copy.db")
-	d := openFile(t, tiny, name)
-	rows := placed(30)
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(30)
 	mustInsert(t, d, rows)
 	var gone, left []archive.Row
 	for i, r := range rows {
@@ -141,7 +140,7 @@ func TestBackupBesideDeletions(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	keys := requireIntact(t, openFile(t, tiny, to))
+	keys := requireIntact(t, openFile(t, tinyLimits, to))
 	for _, r := range left {
 		if !keys[r.Key] {
 			t.Errorf("the copy has not %v", r.Key)
@@ -152,11 +151,11 @@ func TestBackupBesideDeletions(t *testing.T) {
 	}
 }
 
-// A backup that is cancelled or fails leaves nothing, wherever it ends. None writes over a file.
+// A Backup that fails, or is cancelled at any step, leaves no files. Backup does not overwrite an existing file.
 func TestBackupLeavesNoHalfCopy(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 500}, name)
-	mustInsert(t, d, placed(100))
+	mustInsert(t, d, tinyRows(100))
 	for steps := 1; ; steps++ {
 		dir := t.TempDir()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -168,7 +167,7 @@ func TestBackupLeavesNoHalfCopy(t *testing.T) {
 		})
 		cancel()
 		files, _ := os.ReadDir(dir)
-		if left > 0 && err == nil && len(files) == 2 { // it was faster
+		if left > 0 && err == nil && len(files) == 2 { // Backup finished before the cancellation
 			if steps < 3 {
 				t.Errorf("cancelled %d times only", steps-1)
 			}
@@ -199,15 +198,15 @@ func TestBackupLeavesNoHalfCopy(t *testing.T) {
 	}
 }
 
-// An archive that no node uses is verified and copied without a change.
+// With Options.ReadOnly, an archive that no node uses can be verified, refuses inserts, and stays unchanged.
 func TestReadOnly(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "archive.db")
-	d, err := small.Open(t.Context(), name)
+	d, err := smallLimits.Open(t.Context(), name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := placed(10)
+	rows := tinyRows(10)
 	mustInsert(t, d, rows)
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
@@ -223,7 +222,7 @@ func TestReadOnly(t *testing.T) {
 	if keys := requireIntact(t, r); len(keys) != len(rows) {
 		t.Errorf("%d messages, want %d", len(keys), len(rows))
 	}
-	if _, err := r.Insert(t.Context(), placed(20)); err == nil {
+	if _, err := r.Insert(t.Context(), tinyRows(20)); err == nil {
 		t.Error("it stores messages")
 	}
 	if err := r.Close(); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/pagecache"
 )
 
-// The system keeps payloads that it could not write as if it had; only the disk
-// tells which. So Open looks there: what it does not read itself has left the cache.
+// After a failed write, the page cache may hold payloads that are not on the disk. So Open must drop a segment from the
+// cache before it verifies the latest payloads. The test watches a part that Open does not read back in.
 func TestOpenReadsTheDisk(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	rows := []archive.Row{archivetest.Numbered(1, 1, 4<<20), archivetest.Numbered(2, 2, 10_000)}
@@ -25,7 +25,7 @@ func TestOpenReadsTheDisk(t *testing.T) {
 	requireUncached(t, filepath.Join(PayloadDir(name), "00000001"), name)
 }
 
-// requireUncached checks that opening the archive called name removes a file from the cache.
+// requireUncached checks that opening the archive called name drops file from the page cache.
 func requireUncached(t *testing.T, file, name string) {
 	t.Helper()
 	f, err := os.Open(file)
@@ -39,7 +39,7 @@ func requireUncached(t *testing.T, file, name string) {
 	if _, err := f.Read(make([]byte, 1)); err != nil || !pagecache.Cached(t, file) {
 		t.Fatalf("what was read is not in the cache: %v", err)
 	}
-	const attempts = 20 // the system leaves a page that something else is doing with at the moment
+	const attempts = 20 // the kernel does not drop a page that is in use
 	for n := 0; pagecache.Cached(t, file); n++ {
 		if n == attempts {
 			t.Fatalf("%s stays in the cache, and is not read from the disk", filepath.Base(file))
@@ -50,8 +50,8 @@ func requireUncached(t *testing.T, file, name string) {
 	}
 }
 
-// The same goes for the log, which SQLite reads again as a whole when nobody else has the file open. Here
-// somebody has, and what this Open does not read has left the cache.
+// Open must also drop the WAL from the page cache. The test keeps the archive open, because otherwise
+// SQLite would read the whole WAL back in.
 func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{Interval: time.Hour}, name)
@@ -60,7 +60,7 @@ func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
 	}
 	reader := beginReader(t, d) // or Open would empty the log, and rewrite its beginning
 	defer func() { _ = reader.Rollback() }()
-	for i := range 2 { // the second has the latest of all pages that Open reads
+	for i := range 2 { // Open reads only pages of the second batch, far from the log's start
 		var rows []archive.Row
 		for j := range 1000 {
 			rows = append(rows, archivetest.Numbered(uint64(1000*i+j), int64(1000*i+j), 3000))

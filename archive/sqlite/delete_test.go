@@ -22,8 +22,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// tiny makes segments of one to three of the rows of placed.
-var tiny = Options{inlineBytes: 1, segmentBytes: 20, partitionRows: 3}
+// tinyLimits makes a segment hold one to three payloads of tinyRows.
+var tinyLimits = Options{inlineBytes: 1, segmentBytes: 20, partitionRows: 3}
 
 func mustDelete(t *testing.T, d *Database, rows []archive.Row) {
 	t.Helper()
@@ -39,8 +39,7 @@ func keysOf(rows []archive.Row) (keys []message.Key) {
 	return keys
 }
 
-// requireHolds fails unless d has exactly these rows, whole, by selection and by
-// hash, and says their size.
+// requireHolds fails unless d has exactly rows: Select and Get return their payloads, and the sizes match.
 func requireHolds(t testing.TB, d *Database, rows []archive.Row) {
 	t.Helper()
 	got, err := d.Select(t.Context(), archive.Selection{Data: true, Sizes: true, Limit: len(rows) + 10})
@@ -71,9 +70,8 @@ func requireHolds(t testing.TB, d *Database, rows []archive.Row) {
 	}
 }
 
-// held returns the numbers of the segments that are known of, and whose files are
-// there.
-func held(t testing.TB, d *Database) (known, files []int64) {
+// listSegments returns the segment numbers in the table "segments", and those that have a file.
+func listSegments(t testing.TB, d *Database) (known, files []int64) {
 	t.Helper()
 	known, err := queryInts(t.Context(), d.reader, "SELECT number FROM segments WHERE number > 0 ORDER BY number")
 	if err != nil {
@@ -87,16 +85,16 @@ func held(t testing.TB, d *Database) (known, files []int64) {
 
 func requireSegments(t testing.TB, d *Database, want ...int64) {
 	t.Helper()
-	if known, files := held(t, d); !slices.Equal(known, want) || !slices.Equal(files, want) {
+	if known, files := listSegments(t, d); !slices.Equal(known, want) || !slices.Equal(files, want) {
 		t.Fatalf("segments %v, files %v, want %v", known, files, want)
 	}
 }
 
-// Segments go with their last row, in any order, and the last one stays.
+// A segment is removed with its last row, in any order of deletes. Only the newest segment stays when empty.
 func TestSegmentsAreDropped(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, tiny, name)
-	rows := placed(8) // 8+9+10 bytes, 11+12, 13+14, 15
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(8) // bytes per segment: 8+9+10, 11+12, 13+14, 15
 	mustInsert(t, d, rows)
 	requireSegments(t, d, 1, 2, 3, 4)
 	mustDelete(t, d, rows[3:5])
@@ -109,20 +107,20 @@ func TestSegmentsAreDropped(t *testing.T) {
 	mustDelete(t, d, rows) // the last segment stays, to tell where the next payload goes
 	requireSegments(t, d, 4)
 	requireHolds(t, d, nil)
-	d = openFile(t, tiny, name)
-	mustInsert(t, d, rows[:2]) // 15+8 bytes, 9
+	d = openFile(t, tinyLimits, name)
+	mustInsert(t, d, rows[:2]) // segment 4 grows to 15+8 bytes, and segment 5 gets 9
 	requireSegments(t, d, 4, 5)
 	mustDelete(t, d, rows[:1])
 	requireSegments(t, d, 5)
 	requireHolds(t, d, rows[1:2])
 }
 
-// Where the next payload goes never moves back, so that what was synchronised does
-// not speak of payloads that came later: a loss of power is seen in each of them.
+// The append offset never moves back, even if all rows are deleted. Otherwise new payloads would lie in the range that
+// is recorded as fsynced, and Open would not verify them after a power loss.
 func TestTheEndOfPayloadsStays(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1}, name)
-	rows := placed(6)
+	rows := tinyRows(6)
 	mustInsert(t, d, rows[:3])
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
@@ -135,19 +133,19 @@ func TestTheEndOfPayloadsStays(t *testing.T) {
 		t.Fatalf("%d bytes, %v, want %d", len(payloads), err, want)
 	}
 	clear(payloads[27:])
-	requireRecovered(t, crash(t, name, payloads), rows[3:], func(int) bool { return false })
+	requireRecovered(t, crashedCopy(t, name, payloads), rows[3:], func(int) bool { return false })
 }
 
-// What a loss of power took counts no more, and its segments are removed.
+// Rows whose payloads were lost in a power loss no longer count in Size, and their emptied segments are removed.
 func TestLostRowsLeaveNothing(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	rows := placed(8)
-	mustInsert(t, openFile(t, tiny, name), rows)
-	to := crash(t, name, nil)
+	rows := tinyRows(8)
+	mustInsert(t, openFile(t, tinyLimits, name), rows)
+	to := crashedCopy(t, name, nil)
 	if err := os.WriteFile(filepath.Join(PayloadDir(to), "00000003"), rows[5].Message.GetPayload(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := openFile(t, tiny, to)
+	d := openFile(t, tinyLimits, to)
 	if d.Lost() != 7 {
 		t.Fatalf("lost %d rows, want 7", d.Lost())
 	}
@@ -157,12 +155,11 @@ func TestLostRowsLeaveNothing(t *testing.T) {
 	requireHolds(t, d, []archive.Row{rows[0], rows[5]})
 }
 
-// A process that was killed between a delete and the removal of its segments leaves
-// files that the next one removes.
+// Open removes the segment files that a process leaves if it is killed between a delete and their removal.
 func TestOrphansAreRemoved(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, tiny, name)
-	rows := placed(8)
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(8)
 	mustInsert(t, d, rows)
 	mustDelete(t, d, rows[:5])
 	for _, left := range []string{"00000001", "00000002", "1", "000000001", "note.txt"} {
@@ -170,7 +167,7 @@ func TestOrphansAreRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d = openFile(t, tiny, name)
+	d = openFile(t, tinyLimits, name)
 	requireSegments(t, d, 3, 4)
 	requireHolds(t, d, rows[5:])
 	if others, err := os.ReadDir(PayloadDir(name)); err != nil || len(others) != 5 {
@@ -178,12 +175,11 @@ func TestOrphansAreRemoved(t *testing.T) {
 	}
 }
 
-// A segment that cannot be removed is the error of the next delete, which deletes
-// nothing; then all is well again.
+// If an empty segment cannot be removed, the next Delete fails and deletes nothing. It works once the cause is gone.
 func TestSegmentThatStays(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, tiny, name)
-	rows := placed(8)
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(8)
 	mustInsert(t, d, rows)
 	first := filepath.Join(PayloadDir(name), "00000001")
 	if err := errors.Join(os.Remove(first), os.MkdirAll(filepath.Join(first, "in the way"), 0o755)); err != nil {
@@ -202,16 +198,16 @@ func TestSegmentThatStays(t *testing.T) {
 	requireHolds(t, d, rows[5:])
 }
 
-// No segment is removed before the log that says so is on the disk.
+// A segment is removed only after the WAL is fsynced. Otherwise a power loss could bring back rows without payloads.
 func TestLogThatIsNotSynchronisedKeepsSegments(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, tiny, name)
-	rows := placed(8)
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(8)
 	mustInsert(t, d, rows)
 	log := d.logPath
 	d.logPath = filepath.Join(name, "no folder")
 	mustDelete(t, d, rows[:5])
-	if known, files := held(t, d); len(known) != 2 || len(files) != 4 {
+	if known, files := listSegments(t, d); len(known) != 2 || len(files) != 4 {
 		t.Errorf("segments %v, files %v", known, files)
 	}
 	if err := d.Delete(t.Context(), keysOf(rows[5:])); !errors.Is(err, syscall.ENOTDIR) {
@@ -224,15 +220,14 @@ func TestLogThatIsNotSynchronisedKeepsSegments(t *testing.T) {
 	requireHolds(t, d, rows[6:])
 }
 
-// The space of deleted payloads is freed where others keep their segments, and not before the log that
-// says so is on the disk.
+// In a segment that still has rows, the space of deleted payloads is freed, but only after the WAL is fsynced.
 func TestDeletedPayloadsAreFreed(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux frees a part of a file")
 	}
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, tiny, name)
-	rows := placed(8) // 8+9+10 bytes, 11+12, 13+14, 15
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(8) // bytes per segment: 8+9+10, 11+12, 13+14, 15
 	mustInsert(t, d, rows)
 	freed := func() bool {
 		segment, err := os.ReadFile(filepath.Join(PayloadDir(name), "00000001"))
@@ -259,10 +254,10 @@ func TestDeletedPayloadsAreFreed(t *testing.T) {
 	requireHolds(t, d, slices.Concat(rows[2:3], rows[4:]))
 }
 
-// A row whose length the disk has damaged does not free the payloads behind its own.
+// Deleting a row with a damaged length must not free the payloads that follow its own.
 func TestDamagedPlaceFreesNoOtherPayload(t *testing.T) {
-	d := openFile(t, tiny, filepath.Join(t.TempDir(), "archive.db"))
-	rows := placed(8)
+	d := openFile(t, tinyLimits, filepath.Join(t.TempDir(), "archive.db"))
+	rows := tinyRows(8)
 	mustInsert(t, d, rows)
 	if _, err := d.writer.ExecContext(t.Context(), "UPDATE messages SET length = length + 64 WHERE rowid = 1"); err != nil {
 		t.Fatal(err)
@@ -271,24 +266,25 @@ func TestDamagedPlaceFreesNoOtherPayload(t *testing.T) {
 	requireHolds(t, d, rows[1:])
 }
 
-// hooked calls before ahead of each read.
-type hooked struct {
+// hookedStore calls its hook before each Read.
+type hookedStore struct {
 	payloadStore
 	before func(at segments.Place)
 }
 
-func (h hooked) Read(at segments.Place) ([]byte, error) {
+func (h hookedStore) Read(at segments.Place) ([]byte, error) {
 	h.before(at)
 	return h.payloadStore.Read(at)
 }
 
-// Only a row that is there can be damaged: a look-up that fails does not say so.
+// If a payload is missing, Select looks up whether its row was deleted. If that look-up fails, Select must return the
+// error, and not report damage.
 func TestNoDamageWithoutLooking(t *testing.T) {
-	d := openFile(t, tiny, filepath.Join(t.TempDir(), "archive.db"))
-	rows := placed(30)
+	d := openFile(t, tinyLimits, filepath.Join(t.TempDir(), "archive.db"))
+	rows := tinyRows(30)
 	mustInsert(t, d, rows)
 	ctx, cancel := context.WithCancel(t.Context())
-	d.payloads = hooked{d.payloads, func(segments.Place) {
+	d.payloads = hookedStore{d.payloads, func(segments.Place) {
 		mustDelete(t, d, rows[:20])
 		cancel()
 	}}
@@ -298,15 +294,14 @@ func TestNoDamageWithoutLooking(t *testing.T) {
 	}
 }
 
-// A row that is deleted after it was found and before its payload is read is left
-// out, or given; damage is told of rows that are there only. One that was inserted
-// again meanwhile is given.
+// A row may be deleted after Select has found it and before its payload is read. Select must not report it as damaged,
+// and must return it if it was inserted again meanwhile.
 func TestRowsDeletedUnderAReader(t *testing.T) {
 	for _, name := range []string{Memory, filepath.Join(t.TempDir(), "archive.db")} {
-		d := openFile(t, tiny, name)
-		rows := placed(30)
+		d := openFile(t, tinyLimits, name)
+		rows := tinyRows(30)
 		mustInsert(t, d, rows)
-		whole := d.payloads
+		realStore := d.payloads
 		all := archive.Selection{Data: true, Limit: 20}
 		deleted := 0
 		deleteNext := func(segments.Place) {
@@ -315,16 +310,16 @@ func TestRowsDeletedUnderAReader(t *testing.T) {
 				deleted += 3
 			}
 		}
-		d.payloads = hooked{whole, deleteNext}
+		d.payloads = hookedStore{realStore, deleteNext}
 		got, err := d.Select(t.Context(), all)
 		if err != nil || !slices.Equal(keysOf(got), keysOf(rows[6:26])) {
 			t.Errorf("%s: %v, %v, want the 20 rows that are there", name, keysOf(got), err)
 		}
 
-		again := false
-		d.payloads = hooked{whole, func(segments.Place) {
-			if !again {
-				again = true
+		reinserted := false
+		d.payloads = hookedStore{realStore, func(segments.Place) {
+			if !reinserted {
+				reinserted = true
 				mustDelete(t, d, rows[20:])
 				mustInsert(t, d, rows[20:])
 			}
@@ -332,20 +327,19 @@ func TestRowsDeletedUnderAReader(t *testing.T) {
 		if got, err := archive.Get(t.Context(), d, rows[20].Key.Hash); err != nil || got.Key != rows[20].Key {
 			t.Errorf("%s: a row inserted again: %v", name, err)
 		}
-		d.payloads = whole
+		d.payloads = realStore
 	}
 }
 
-// A page is as long as it was asked for, or the last, also where a row of it is
-// deleted under each selection.
+// Select returns a full page even if a row of the page is deleted during each of its attempts.
 func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 	for _, name := range []string{Memory, "file"} {
 		for _, descending := range []bool{false, true} {
 			if name != Memory {
 				name = filepath.Join(t.TempDir(), "archive.db")
 			}
-			d := openFile(t, tiny, name)
-			rows := placed(30)
+			d := openFile(t, tinyLimits, name)
+			rows := tinyRows(30)
 			mustInsert(t, d, rows)
 			s := archive.Selection{After: &rows[11].Key, Data: true, Limit: 2, Descending: descending}
 			order := slices.Clone(rows[12:]) // each in a segment of its own
@@ -353,9 +347,9 @@ func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 				slices.Reverse(order)
 			}
 			reads, next := 0, 1
-			whole := d.payloads
-			d.payloads = hooked{whole, func(segments.Place) {
-				if reads++; reads%2 == 1 { // at the first of two the second goes, or the only one
+			realStore := d.payloads
+			d.payloads = hookedStore{realStore, func(segments.Place) {
+				if reads++; reads%2 == 1 { // each attempt loses its last row
 					mustDelete(t, d, order[next:next+1])
 					next++
 				}
@@ -364,7 +358,7 @@ func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 			if got, err := d.Select(t.Context(), s); err != nil || !slices.Equal(keysOf(got), keysOf(want)) {
 				t.Errorf("%s, descending %v: %v, %v, want %v", name, descending, keysOf(got), err, keysOf(want))
 			}
-			d.payloads = whole
+			d.payloads = realStore
 		}
 	}
 }
@@ -373,7 +367,7 @@ func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 func TestTwoHandlesDelete(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "archive.db")
-	handles := []*Database{openFile(t, tiny, name), openFile(t, tiny, name)}
+	handles := []*Database{openFile(t, tinyLimits, name), openFile(t, tinyLimits, name)}
 	const rounds, size = 30, 5
 	var wait, readers sync.WaitGroup
 	done := make(chan struct{})
@@ -424,14 +418,14 @@ func TestTwoHandlesDelete(t *testing.T) {
 		requireHolds(t, d, want)
 	}
 	mustDelete(t, handles[0], nil)
-	known, files := held(t, handles[0])
+	known, files := listSegments(t, handles[0])
 	if !slices.Equal(known, files) {
 		t.Errorf("segments %v, files %v", known, files)
 	}
 	mustDelete(t, handles[1], want)
-	mustInsert(t, handles[0], placed(1))
+	mustInsert(t, handles[0], tinyRows(1))
 	mustDelete(t, handles[1], nil)
-	if known, _ := held(t, handles[0]); len(known) > 2 {
+	if known, _ := listSegments(t, handles[0]); len(known) > 2 {
 		t.Errorf("segments %v", known)
 	}
 	if partitions, err := queryInts(t.Context(), handles[0].reader, "SELECT number FROM partitions"); err != nil || len(partitions) > 2 {
@@ -439,8 +433,7 @@ func TestTwoHandlesDelete(t *testing.T) {
 	}
 }
 
-// In memory a payload is free when its row is deleted, whatever else its segment
-// holds.
+// A database in memory releases a deleted row's payload, even if its segment holds others.
 func TestDeletedPayloadIsFree(t *testing.T) {
 	d := openFile(t, Options{}, Memory)
 	rows := []archive.Row{archivetest.Numbered(1, 1, 50_000), archivetest.Numbered(2, 2, 50_000)}
@@ -462,10 +455,9 @@ func TestDeletedPayloadIsFree(t *testing.T) {
 	}
 }
 
-// A file under inserts and deletes uses its pages again: it is as large after many
-// rounds as after a few, without VACUUM (nwaku#2164).
+// A file reuses the pages of deleted rows, so steady inserts and deletes need no VACUUM (nwaku#2164).
 func TestFileStaysBounded(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{partitionRows: 300, segmentBytes: 40_000}, name)
 	const kept, round = 800, 200
@@ -498,12 +490,12 @@ func TestFileStaysBounded(t *testing.T) {
 	if early, last := sizes[2*kept/round], sizes[len(sizes)-1]; last > early+early/10 {
 		t.Errorf("the file grows: %v", sizes)
 	}
-	if _, files := held(t, d); len(files) > 4 {
+	if _, files := listSegments(t, d); len(files) > 4 {
 		t.Errorf("segments %v", files)
 	}
 }
 
-// A copy of what is there at any moment opens; see TestModel for what it holds.
+// copyFiles copies an open archive's file, WAL and segments, as a killed process would leave them.
 func copyFiles(t testing.TB, from, to string) {
 	t.Helper()
 	for _, suffix := range []string{"", "-wal"} {

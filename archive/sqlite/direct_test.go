@@ -11,11 +11,10 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// A connection that database/sql gives up takes its statements along, and inserts
-// go on with another.
+// If database/sql discards the writer's connection, Insert must prepare its statements again on a new one.
 func TestInsertsOnANewConnection(t *testing.T) {
 	d := openFile(t, Options{inlineBytes: 1}, filepath.Join(t.TempDir(), "archive.db"))
-	rows := placed(2)
+	rows := tinyRows(2)
 	mustInsert(t, d, rows[:1])
 	before := d.statements.conn
 	conn, err := d.writer.Conn(t.Context())
@@ -25,7 +24,7 @@ func TestInsertsOnANewConnection(t *testing.T) {
 	if err := conn.Raw(func(any) error { return driver.ErrBadConn }); !errors.Is(err, driver.ErrBadConn) {
 		t.Fatal(err)
 	}
-	_ = conn.Close() // it is closed
+	_ = conn.Close() // ErrBadConn has closed it already
 	mustInsert(t, d, rows[1:])
 	if d.statements.conn == before {
 		t.Error("the connection stayed")
@@ -42,15 +41,14 @@ func TestDirectRefusesOtherDrivers(t *testing.T) {
 	}
 }
 
-// A panic while a batch is written reaches the caller. It leaves what was there and
-// no lock.
+// A panic in Insert reaches the caller, rolls the batch back and releases the write lock.
 func TestPanicInInsert(t *testing.T) {
 	for _, name := range []string{Memory, filepath.Join(t.TempDir(), "archive.db")} {
 		d := openFile(t, Options{inlineBytes: 1}, name)
-		rows := placed(3)
+		rows := tinyRows(3)
 		mustInsert(t, d, rows[:1])
-		whole := d.payloads
-		d.payloads = nil // so it panics
+		realStore := d.payloads
+		d.payloads = nil // makes Insert panic
 		func() {
 			defer func() {
 				if v := recover(); v == nil || !strings.Contains(fmt.Sprint(v), "nil pointer") {
@@ -59,9 +57,9 @@ func TestPanicInInsert(t *testing.T) {
 			}()
 			_, _ = d.Insert(t.Context(), rows[1:2])
 		}()
-		d.payloads = whole
+		d.payloads = realStore
 		if name != Memory {
-			if err := lock(t, name); err != nil {
+			if err := tryWriteLock(t, name); err != nil {
 				t.Errorf("another process: %v", err)
 			}
 		}

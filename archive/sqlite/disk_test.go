@@ -20,10 +20,10 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// An archive that takes messages as fast as it can, twice as many as it has room for, never has more
-// than 1.2 times Retention.Bytes on the disk, or 1.3 times if that is small. It keeps the newest that fit.
+// An archive is filled at full speed with twice as many messages as fit. Its files must stay within 1.2 times
+// Retention.Bytes, or 1.3 times for a small limit, and it must keep the newest messages.
 func TestFilesStayWithinTheRetention(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	requireWithinRetention(t, 16<<20, 1.3, 2100, 50_000)
 	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
@@ -32,16 +32,16 @@ func TestFilesStayWithinTheRetention(t *testing.T) {
 	}
 }
 
-func requireWithinRetention(t *testing.T, limit int64, most float64, payloads ...int) {
-	for _, size := range payloads {
+func requireWithinRetention(t *testing.T, limit int64, maxRatio float64, payloadSizes ...int) {
+	for _, size := range payloadSizes {
 		for _, order := range []string{"in order", "mixed"} {
 			if order == "mixed" && (size < InlineBytes || runtime.GOOS != "linux") {
 				continue
 			}
 			t.Run(fmt.Sprintf("%d MiB of %d %s", limit>>20, size, order), func(t *testing.T) {
 				used, log := fillTwice(t, limit, size, order == "mixed")
-				if used > most {
-					t.Errorf("%.3f times the limit was on the disk, want at most %v", used, most)
+				if used > maxRatio {
+					t.Errorf("%.3f times the limit was on the disk, want at most %v", used, maxRatio)
 				}
 				if size >= InlineBytes {
 					log += 1. / 16 // a segment
@@ -54,20 +54,19 @@ func requireWithinRetention(t *testing.T, limit int64, most float64, payloads ..
 	}
 }
 
-// fillTwice stores twice as many messages as there is room for. If they are mixed, every 20th of the first
-// half is newer than all others, as those are that arrive while store-sync fetches old ones: such a message
-// stays, and keeps its segment. fillTwice returns the most that was on the disk, and the most that the
-// log took, in parts of limit.
+// fillTwice stores twice as many messages as fit in limit. It returns the peak disk usage of all files and of the WAL,
+// as fractions of limit. With mixed, every 20th message of the first half is newer than all others, like a live message
+// that arrives while store-sync fetches old ones. Such a message keeps its segment from being removed.
 func fillTwice(t *testing.T, limit int64, size int, mixed bool) (used, logged float64) {
 	dir := t.TempDir()
 	d := openFile(t, Options{RetainBytes: limit}, filepath.Join(dir, "archive.db"))
-	var most, file, log int64
+	var peak, file, log int64
 	a, err := archive.New(d, archive.Options{
 		Retention: archive.Retention{Bytes: limit, Interval: time.Hour},
 		Observe: func(int, time.Duration, error) { // after each insert
-			log = max(log, onDisk(t, d.logPath))
-			if used := onDisk(t, dir); used > most {
-				most, file = used, onDisk(t, d.file)
+			log = max(log, diskUsage(t, d.logPath))
+			if used := diskUsage(t, dir); used > peak {
+				peak, file = used, diskUsage(t, d.file)
 			}
 		},
 	})
@@ -75,8 +74,8 @@ func fillTwice(t *testing.T, limit int64, size int, mixed bool) (used, logged fl
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	ran := make(chan error, 1)
-	go func() { ran <- a.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- a.Run(ctx) }()
 	start, n := time.Now(), int(2*limit/int64(size+archive.RowBytes))
 	stamps := make([]int64, n)
 	for i := range n {
@@ -94,7 +93,7 @@ func fillTwice(t *testing.T, limit int64, size int, mixed bool) (used, logged fl
 		}
 	}
 	cancel()
-	if err := <-ran; err != nil {
+	if err := <-runErr; err != nil {
 		t.Error(err)
 	}
 	took := time.Since(start)
@@ -105,10 +104,10 @@ func fillTwice(t *testing.T, limit int64, size int, mixed bool) (used, logged fl
 	if err != nil {
 		t.Fatal(err)
 	}
-	of := func(bytes int64) float64 { return float64(bytes) / float64(limit) }
+	ratio := func(bytes int64) float64 { return float64(bytes) / float64(limit) }
 	t.Logf("%.0f messages/s, most on the disk %.3f of the limit, with a file of %.3f; log up to %.3f; kept %d messages, %.3f",
-		float64(n)/took.Seconds(), of(most), of(file), of(log), kept.Messages, of(kept.Bytes))
-	if of(kept.Bytes) < 0.95 || kept.Bytes > limit {
+		float64(n)/took.Seconds(), ratio(peak), ratio(file), ratio(log), kept.Messages, ratio(kept.Bytes))
+	if ratio(kept.Bytes) < 0.95 || kept.Bytes > limit {
 		t.Errorf("%d bytes are kept, want nearly %d", kept.Bytes, limit)
 	}
 	oldest, err := d.Select(t.Context(), archive.Selection{Limit: 1})
@@ -116,11 +115,11 @@ func fillTwice(t *testing.T, limit int64, size int, mixed bool) (used, logged fl
 	if err != nil || oldest[0].Key.Timestamp != stamps[n-int(kept.Messages)] {
 		t.Errorf("the oldest of %d is %v, %v, want the newest %d", n, oldest, err, kept.Messages)
 	}
-	return of(most), of(log)
+	return ratio(peak), ratio(log)
 }
 
-// onDisk returns what a file or folder takes on the disk; 0: it does not exist.
-func onDisk(t *testing.T, name string) (bytes int64) {
+// diskUsage returns the bytes allocated to a file or folder, or 0 if it does not exist.
+func diskUsage(t *testing.T, name string) (bytes int64) {
 	err := filepath.WalkDir(name, func(_ string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {

@@ -49,7 +49,7 @@ func keys(t testing.TB, d *sqlite.Database) (keys []message.Key) {
 }
 
 func TestReopenedFileHasEverything(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "archive ?#%41.db") // no character means anything
+	name := filepath.Join(t.TempDir(), "archive ?#%41.db") // characters that are special in a URI
 	want := rows(0, 100)
 	d := open(t, name)
 	insert(t, d, want)
@@ -80,9 +80,8 @@ func TestReopenedFileHasEverything(t *testing.T) {
 	}
 }
 
-// What an interrupted process leaves is a file, its log and its payloads: a copy
-// of them, taken while they are in use, opens with what was committed. A copy
-// without the payloads does not open, and keeps its rows until it has them.
+// A copy of an open archive's file, WAL and payloads is what a killed process leaves. It opens with all committed rows.
+// Without the payloads Open fails but deletes no row, so the copy works once they are added.
 func TestCopyOfAnOpenFileHasWhatWasCommitted(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := open(t, name)
@@ -116,8 +115,8 @@ func TestCopyOfAnOpenFileHasWhatWasCommitted(t *testing.T) {
 	}
 }
 
-// Two handles write one file and read it meanwhile, as two processes would:
-// nobody is told "database is locked" (mattn/go-sqlite3#274).
+// Two handles write and read one file, as two processes would. Neither may fail with "database is
+// locked" (mattn/go-sqlite3#274).
 func TestTwoHandlesShareAFile(t *testing.T) {
 	const batches, size = 12, 5
 	name := filepath.Join(t.TempDir(), "archive.db")
@@ -141,7 +140,7 @@ func TestTwoHandlesShareAFile(t *testing.T) {
 	}
 }
 
-// readAll gets each row there is, times times over.
+// readAll gets every row of d, the given number of times.
 func readAll(t *testing.T, d *sqlite.Database, times int) {
 	for range times {
 		for k, err := range archive.Keys(t.Context(), d) {
@@ -183,8 +182,7 @@ func TestOpenedAtTheSameTime(t *testing.T) {
 	}
 }
 
-// A reader that stopped in the middle of its loop holds nothing that keeps the
-// log from being emptied.
+// Breaking out of archive.Keys must leave no query open, which would keep Close from removing the WAL.
 func TestLogEndsWithItsLastHandle(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := open(t, name)
@@ -229,7 +227,6 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// A file with the tables of an earlier or a later version is refused, and says so.
 func TestOpenRefusesOtherVersions(t *testing.T) {
 	for _, version := range []int{3, 99} {
 		name := filepath.Join(t.TempDir(), "archive.db")

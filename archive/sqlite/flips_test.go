@@ -19,13 +19,12 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// A bit that a disk flips anywhere in the file never alters a message. Nearly always it costs one
-// message, and the archive goes on: it returns the others, and deletes all that it is told to. The rest are
-// bits in the structure of SQLite's pages.
+// No flipped bit in the file may make Select return an altered message. Nearly all flips lose at most one message, and
+// the others can still be read and deleted. The exceptions are flips in the structure of SQLite's pages.
 func TestFlippedBits(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
-	flips, most := 100, 0.1
+	flips, maxFailedShare := 100, 0.1
 	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		flips = 1_000
 	}
@@ -39,32 +38,33 @@ func TestFlippedBits(t *testing.T) {
 			t.Fatal(err)
 		}
 		file[at] ^= bit
-		if why := useDamaged(t, name, rows, want); why != "" {
-			failed[why]++
+		if failure := useDamaged(t, name, rows, want); failure != "" {
+			failed[failure]++
 		}
 	}
 	sum := 0
-	for why, n := range failed {
-		t.Logf("%d of %d flips: %s", n, flips, why)
+	for failure, n := range failed {
+		t.Logf("%d of %d flips: %s", n, flips, failure)
 		sum += n
 	}
-	if float64(sum) > most*float64(flips) {
-		t.Errorf("%d of %d flips cost more than a message, want at most %v", sum, flips, most)
+	if float64(sum) > maxFailedShare*float64(flips) {
+		t.Errorf("%d of %d flips cost more than a message, want at most %v", sum, flips, maxFailedShare)
 	}
 }
 
-// With the high bit set in its last byte, the size of a record takes in the rowid that follows. The row is then
-// unreadable and out of order, so the search for the next readable row arrives at it again and again.
+// Setting the high bit in the last byte of a record's size extends that varint over the rowid. The row is then
+// unreadable and out of order, so Delete's search for the next readable row could return to it forever.
 func TestDeleteEndsIfRowsAreOutOfOrder(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	name, file, rows, want := fileToDamage(t)
 	file[offsetOfRowid(t, file, 185)-1] |= 0x80
 	if err := os.WriteFile(name, file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if why := useDamaged(t, name, rows, want); !strings.HasPrefix(why, "messages cannot be deleted") || !strings.Contains(why, "malformed") {
-		t.Errorf("got %q, want Delete to report the corruption", why)
+	if failure := useDamaged(t, name, rows, want); !strings.HasPrefix(failure, "messages cannot be deleted") ||
+		!strings.Contains(failure, "malformed") {
+		t.Errorf("got %q, want Delete to report the corruption", failure)
 	}
 }
 
@@ -113,14 +113,13 @@ func fileToDamage(t *testing.T) (name string, file []byte, rows []archive.Row, w
 	return name, file, rows, want
 }
 
-// useDamaged reads everything in a file with a flipped bit, and deletes it. It returns what does not
-// work.
+// useDamaged reads and then deletes all messages of a damaged file. It returns what failed, or "".
 func useDamaged(t *testing.T, name string, rows []archive.Row, want map[message.Hash]*pb.WakuMessage) string {
 	d, err := Options{Logger: slog.New(slog.DiscardHandler)}.Open(t.Context(), name)
 	if err != nil {
 		return "it cannot be opened"
 	}
-	defer func() { _ = d.Close() }() // the next one writes over it
+	defer func() { _ = d.Close() }() // the next flip overwrites the file
 	got, err := d.Select(t.Context(), archive.Selection{Data: true, Limit: 2 * len(rows)})
 	if err != nil {
 		return fmt.Sprint("messages cannot be read: ", err)

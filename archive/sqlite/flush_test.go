@@ -30,8 +30,8 @@ func (f *flusher) wait() error {
 	return f.jobErr
 }
 
-// pipe makes a segment that Append waits for until it is read.
-func pipe(t *testing.T, folder, segment string) (name string) {
+// fifoSegment creates a segment as a named pipe, so that Append blocks until openFIFO is called.
+func fifoSegment(t *testing.T, folder, segment string) (name string) {
 	t.Helper()
 	name = filepath.Join(folder, segment)
 	if err := syscall.Mkfifo(name, 0o600); err != nil {
@@ -40,9 +40,9 @@ func pipe(t *testing.T, folder, segment string) (name string) {
 	return name
 }
 
-// mustRead opens a pipe for reading, which returns when it is open for writing, and
-// fails if the insert ends before that.
-func mustRead(t *testing.T, name string, end chan error) {
+// openFIFO opens a named pipe for reading, which blocks until Append opens it too. It fails the test if the insert
+// sends an error on end first.
+func openFIFO(t *testing.T, name string, end chan error) {
 	t.Helper()
 	opened := make(chan error, 1)
 	go func() {
@@ -59,25 +59,25 @@ func mustRead(t *testing.T, name string, end chan error) {
 		if err != nil {
 			t.Fatalf("the insert ended: %v", err)
 		}
-		end <- err // it was faster than this goroutine
+		end <- err // the insert has already succeeded; leave its result for the caller
 		if err := <-opened; err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// An insert whose context ends while it writes payloads keeps the write lock, and
-// so its place, to the end, which is that of an insert that worked.
+// An Insert that is cancelled while it writes payloads keeps the write lock, and succeeds. Without the lock, another
+// process could append at the same offset.
 func TestCancelledInsertKeepsTheLock(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inlineBytes: -1, segmentBytes: -1}, name) // a segment for each payload, from 2 on
+	d := openFile(t, Options{inlineBytes: -1, segmentBytes: -1}, name) // payloads go to segments 2, 3, ...
 	folder := PayloadDir(name)
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	first, second := pipe(t, folder, "00000002"), pipe(t, folder, "00000003")
+	first, second := fifoSegment(t, folder, "00000002"), fifoSegment(t, folder, "00000003")
 	var rows []archive.Row
-	for i := range 2 { // without a payload: a pipe takes nothing at an offset
+	for i := range 2 { // empty payloads, since WriteAt fails on a pipe
 		m := &pb.WakuMessage{ContentTopic: "/test/1/empty/proto", Timestamp: proto.Int64(int64(i + 1))}
 		rows = append(rows, archivetest.NewRow(archivetest.Topic, m))
 	}
@@ -85,30 +85,30 @@ func TestCancelledInsertKeepsTheLock(t *testing.T) {
 	end := make(chan error, 1)
 	go func() { _, err := d.Insert(ctx, rows); end <- err }()
 
-	mustRead(t, first, end) // Append has begun
+	openFIFO(t, first, end) // Append has begun
 	cancel()
-	if err := lock(t, name); err == nil || !strings.Contains(err.Error(), "locked") {
+	if err := tryWriteLock(t, name); err == nil || !strings.Contains(err.Error(), "locked") {
 		t.Errorf("another got the lock: %v", err)
 	}
-	mustRead(t, second, end)
+	openFIFO(t, second, end)
 	if err := <-end; err != nil {
 		t.Errorf("insert: %v", err)
 	}
-	if err := lock(t, name); err != nil {
+	if err := tryWriteLock(t, name); err != nil {
 		t.Errorf("the lock afterwards: %v", err)
 	}
 	if err := d.segmentDir.Remove(2, 3); err != nil { // also closes the pipes
 		t.Fatal(err)
 	}
-	for _, n := range []string{filepath.Join(folder, "00000001"), first, second} { // Close synchronises them
+	for _, n := range []string{filepath.Join(folder, "00000001"), first, second} { // Close fsyncs these files
 		if err := os.WriteFile(n, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// lock takes the write lock as another process would that waits for 100 ms.
-func lock(t *testing.T, name string) error {
+// tryWriteLock takes and releases the write lock, as another process would. It waits up to 100 ms.
+func tryWriteLock(t *testing.T, name string) error {
 	t.Helper()
 	other, err := openPool(fileURI(name), 1, url.Values{"_txlock": {"immediate"}, "_busy_timeout": {"100"}})
 	if err != nil {
@@ -122,7 +122,6 @@ func lock(t *testing.T, name string) error {
 	return tx.Rollback()
 }
 
-// A context that ended before anything was written ends the insert.
 func TestCancelledInsertWritesNothing(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1}, name)
@@ -137,12 +136,12 @@ func TestCancelledInsertWritesNothing(t *testing.T) {
 	}
 }
 
-// A log that somebody still reads is not moved as Checkpoint says it is; beside the
-// inserts what can be moved is enough.
+// Checkpoint fails if a reader keeps it from moving the whole WAL into the file. A background (PASSIVE) checkpoint
+// moves what it can, and succeeds.
 func TestCheckpointOfALogInUse(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1, pragmas: []string{"busy_timeout(1)"}}, name)
-	rows := placed(2)
+	rows := tinyRows(2)
 	mustInsert(t, d, rows[:1])
 	reader := beginReader(t, d)
 	mustInsert(t, d, rows[1:])
@@ -173,8 +172,7 @@ func beginReader(t *testing.T, d *Database) *sql.Tx {
 	return reader
 }
 
-// The log does not grow with the number of inserts, however small, also if they never pause. It grows
-// while somebody reads, and is cut off afterwards.
+// The WAL stays bounded under continuous small inserts. It grows while a reader is open, and is truncated afterwards.
 func TestLogIsBounded(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{checkpointBytes: 50 * pageBytes, logBytes: 100 * pageBytes}, name)
@@ -205,12 +203,11 @@ func TestLogIsBounded(t *testing.T) {
 	}
 }
 
-// Checkpoint waits for another connection that moves the log, for which SQLite
-// does not wait.
+// Checkpoint must wait for another connection's checkpoint, because SQLite itself does not.
 func TestCheckpointBesideAnother(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d, other := openFile(t, Options{inlineBytes: 1}, name), openFile(t, Options{inlineBytes: 1}, name)
-	mustInsert(t, d, placed(1))
+	mustInsert(t, d, tinyRows(1))
 	reader := beginReader(t, d)
 	end := make(chan error, 1)
 	go func() { end <- other.Checkpoint(t.Context()) }() // waits for the reader
@@ -225,27 +222,27 @@ func TestCheckpointBesideAnother(t *testing.T) {
 	}
 }
 
-// Payloads are synchronised in parts, and the log is moved after all of them. What
-// comes together beside either is not forgotten, and what has failed stays due.
+// Here the flusher starts an fsync after 10 bytes and a checkpoint after 30. Bytes that are written during a job stay
+// pending, and so do the bytes of a failed job.
 func TestFlushInParts(t *testing.T) {
 	var f flusher
-	var did []string
+	var got []string
 	step := func(n int64, end error) {
 		next, begun := f.addWritten(n, 10, 30)
-		did = append(did, fmt.Sprint(begun, next == checkpoint))
+		got = append(got, fmt.Sprint(begun, next == checkpoint))
 		if begun {
 			f.finish(end)
 		}
 	}
 	step(9, nil)
-	step(1, nil)  // 10: a part
-	step(19, nil) // 29: a part
+	step(1, nil)  // 10 bytes in all: starts an fsync
+	step(19, nil) // 29 bytes: starts an fsync
 	if next, begun := f.addWritten(30, 10, 30); !begun || next != checkpoint {
 		t.Fatal("no flush began after 59 bytes")
 	}
-	step(25, nil) // beside it
+	step(25, nil) // during the checkpoint
 	f.finish(errors.New("for a while"))
-	step(1, nil) // 85: the timer repeats what failed, no insert does
+	step(1, nil) // 85 bytes: starts nothing, since retries are left to the timer
 	if err := f.wait(); err == nil || err.Error() != "for a while" {
 		t.Errorf("got %v, want the error of the flush", err)
 	}
@@ -254,18 +251,18 @@ func TestFlushInParts(t *testing.T) {
 	}
 	f.start(checkpoint)
 	f.finish(nil)
-	step(29, nil) // a part
+	step(29, nil) // starts an fsync
 	if next, begun := f.addWritten(1, 30, 30); !begun || next != checkpoint {
 		t.Error("small rows behind 29 bytes of large ones began no flush at 30")
 	}
 	f.finish(nil)
 	want := []string{"false false", "true false", "true false", "false false", "false false", "true false"}
-	if !slices.Equal(did, want) {
-		t.Errorf("got %q, want %q", did, want)
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// Only large payloads that are not synchronised anyway are synchronised in parts.
+// Writing partBytes starts an fsync only if payloads go to a segment, and SyncEach has not fsynced them already.
 func TestWhatIsSynchronisedInParts(t *testing.T) {
 	for name, c := range map[string]struct {
 		o    Options
@@ -277,7 +274,7 @@ func TestWhatIsSynchronisedInParts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := openFile(t, c.o, filepath.Join(t.TempDir(), "archive.db"))
-			mustInsert(t, d, placed(1))
+			mustInsert(t, d, tinyRows(1))
 			if err := d.flusher.wait(); err != nil || d.flusher.pendingBytes[syncLastSegment] > 0 != c.want {
 				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.pendingBytes[syncLastSegment], c.want, err)
 			}
@@ -285,11 +282,10 @@ func TestWhatIsSynchronisedInParts(t *testing.T) {
 	}
 }
 
-// A flush that failed for a while does not keep Checkpoint and Close from flushing.
 func TestCheckpointAfterAFailedFlush(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1}, name)
-	rows := placed(2)
+	rows := tinyRows(2)
 	mustInsert(t, d, rows[:1])
 	d.flusher.start(checkpoint)
 	d.flusher.finish(errors.New("for a while"))

@@ -15,15 +15,14 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-func needHoles(t *testing.T) {
+func skipWithoutHoles(t *testing.T) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux frees a part of a file")
 	}
 }
 
-// twoClocks returns the timestamp of the ith message of two publishers that take turns. One clock is
-// ahead by the time of skew messages.
+// twoClocks returns the timestamp of the ith message of two alternating publishers. One's clock is skew messages ahead.
 func twoClocks(i, skew int) int64 { return int64(1 + i + i%2*skew) }
 
 // oldestFirst returns the numbers of n messages in the order in which the retention deletes them.
@@ -36,7 +35,8 @@ func oldestFirst(n int, timestamp func(i int) int64) []int {
 	return order
 }
 
-// With two clocks, a segment is nearly empty when the deletes in the next one begin. One hole frees it.
+// If two publishers' clocks differ, a segment is nearly empty when the deletes in the next one begin. Its deleted
+// ranges (gaps) must merge, so that punching one hole frees them.
 func TestTwoClocksNeedOneHole(t *testing.T) {
 	const size, perSegment = 6000, 2000
 	var g gaps
@@ -83,10 +83,10 @@ func TestHolesEndAtStoredPayloads(t *testing.T) {
 	}
 }
 
-// A removed segment leaves no gaps, which would take memory and count towards the next holes.
+// The gaps of a removed segment are forgotten. They would take memory, and count as bytes still to be freed.
 func TestGapsGoWithTheirSegment(t *testing.T) {
-	d := openFile(t, tiny, newName(t))
-	rows := placed(8) // 8+9+10 bytes, 11+12, 13+14, 15
+	d := openFile(t, tinyLimits, newName(t))
+	rows := tinyRows(8) // bytes per segment: 8+9+10, 11+12, 13+14, 15
 	mustInsert(t, d, rows)
 	mustDelete(t, d, rows[:2])
 	mustDelete(t, d, rows[2:4])
@@ -95,25 +95,26 @@ func TestGapsGoWithTheirSegment(t *testing.T) {
 	}
 }
 
-// Where no two deleted payloads touch, each needs a hole. A Delete punches a bounded number, and keeps up.
+// If no two deleted payloads are adjacent, each needs its own hole. A Delete punches a bounded number of holes, yet
+// leaves at most one segment's worth unfreed.
 func TestOneDeletePunchesFewHoles(t *testing.T) {
-	needHoles(t)
+	skipWithoutHoles(t)
 	const size, perSegment, n, batch = 8, 1000, 2400, 50
 	name := newName(t)
 	d := openFile(t, Options{inlineBytes: 1, segmentBytes: perSegment * size}, name)
-	var rows, doomed, kept []archive.Row
+	var rows, toDelete, kept []archive.Row
 	for i := range n {
 		row := archivetest.Numbered(uint64(i+1), int64(i), size) // no payload is all zeros
 		rows = append(rows, row)
 		if i%2 == 0 {
-			doomed = append(doomed, row)
+			toDelete = append(toDelete, row)
 		} else {
 			kept = append(kept, row)
 		}
 	}
 	mustInsert(t, d, rows)
 	countHoles := func() (holes int) {
-		for _, segment := range names(t, PayloadDir(name)) {
+		for _, segment := range listDir(t, PayloadDir(name)) {
 			data, err := os.ReadFile(filepath.Join(PayloadDir(name), segment))
 			must(t, err)
 			for payload := range slices.Chunk(data, size) {
@@ -125,7 +126,7 @@ func TestOneDeletePunchesFewHoles(t *testing.T) {
 		return holes
 	}
 	deleted, before := 0, 0
-	for some := range slices.Chunk(doomed, batch) {
+	for some := range slices.Chunk(toDelete, batch) {
 		mustDelete(t, d, some)
 		deleted += len(some)
 		after := countHoles()
@@ -142,11 +143,11 @@ func TestOneDeletePunchesFewHoles(t *testing.T) {
 	}
 }
 
-// Every 20th message stays and keeps its segment. The blocks of the others are freed, also if two clocks
-// differ by so much that neighbours are freed by different Deletes.
+// Every 20th message stays, so no segment can be removed. The blocks of the others must be freed, even if clock skew
+// puts adjacent payloads into different Deletes.
 func TestBlocksAreFreedWithTwoClocks(t *testing.T) {
-	needHoles(t)
-	single(t)
+	skipWithoutHoles(t)
+	skipIfShort(t)
 	const size, perSegment, n = 5000, 40, 600
 	for name, skew := range map[string]int{"small skew": 10, "skew of several segments": 200} {
 		t.Run(name, func(t *testing.T) {
@@ -175,7 +176,7 @@ func TestBlocksAreFreedWithTwoClocks(t *testing.T) {
 			// A payload that stays touches three blocks at most, and a segment's worth may be unfreed. The
 			// third term is for what the file system needs to record the holes.
 			const want = stay*3*segments.Block + perSegment*size + n/perSegment*2*segments.Block
-			if used := onDisk(t, PayloadDir(file)); used > want {
+			if used := diskUsage(t, PayloadDir(file)); used > want {
 				t.Errorf("%d of %d bytes are still on the disk, want at most %d", used, n*size, want)
 			}
 		})

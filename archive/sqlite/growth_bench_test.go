@@ -15,45 +15,44 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// growthVariants are sizes of a partition of the index by hash.
+// growthVariants are partition sizes of the hash index, in rows.
 var growthVariants = []struct {
 	name      string
 	partition int64
 }{{"one index", 1 << 40}, {"partition=64k", 65536}, {"partition=32k", partitionRows}, {"partition=4k", 4096}}
 
-// BenchmarkGrowth inserts messages of 1 kB, 32 a batch, into one file for each
-// variant, and measures by turns what the last 10,000 in front of 10,000, 100,000
-// and a million rows cost, a checkpoint included. Run it with -benchtime=1x; it
-// takes minutes, and 2 GB for each variant.
+// BenchmarkGrowth inserts messages of 1 kB, in batches of 32, into one file per variant. It times the last 10,000
+// inserts, plus a checkpoint, as each file reaches 10,000, 100,000 and a million rows. Run it with -benchtime=1x; it
+// takes minutes, and 2 GB per variant.
 func BenchmarkGrowth(b *testing.B) {
 	testutil.Slow(b)
-	files := make([]grown, len(growthVariants))
+	files := make([]growingFile, len(growthVariants))
 	for i, v := range growthVariants {
 		d, err := Options{partitionRows: v.partition}.Open(b.Context(), filepath.Join(b.TempDir(), "archive.db"))
 		if err != nil {
 			b.Fatal(err)
 		}
 		defer func() { _ = d.Close() }()
-		files[i] = grown{Database: d, template: archivetest.Numbered(1, 0, 1000)}
+		files[i] = growingFile{Database: d, template: archivetest.Numbered(1, 0, 1000)}
 	}
-	for _, mark := range []int{10_000, 100_000, 1_000_000} {
+	for _, total := range []int{10_000, 100_000, 1_000_000} {
 		for i := range files {
-			files[i].fill(b, mark-10_000)
+			files[i].fill(b, total-10_000)
 		}
 		for i, v := range growthVariants {
-			b.Run(fmt.Sprintf("rows=%d/%s", mark, v.name), func(b *testing.B) { files[i].measure(b, mark) })
+			b.Run(fmt.Sprintf("rows=%d/%s", total, v.name), func(b *testing.B) { files[i].measure(b, total) })
 		}
 	}
 }
 
-// grown is a file that rows of rising timestamps are inserted into.
-type grown struct {
+// growingFile is an archive that is filled with rows of rising timestamps.
+type growingFile struct {
 	*Database
 	template archive.Row
 	n        int
 }
 
-func (g *grown) fill(b *testing.B, end int) {
+func (g *growingFile) fill(b *testing.B, end int) {
 	ctx, rows := context.WithoutCancel(b.Context()), make([]archive.Row, 0, 32)
 	for g.n < end {
 		rows = rows[:0]
@@ -73,8 +72,8 @@ func (g *grown) fill(b *testing.B, end int) {
 	}
 }
 
-func (g *grown) measure(b *testing.B, end int) {
-	wrote, used, start := written(b), cpu(b), time.Now()
+func (g *growingFile) measure(b *testing.B, end int) {
+	wrote, used, start := bytesWritten(b), cpuTime(b), time.Now()
 	inserted := end - g.n
 	if inserted == 0 {
 		b.Skip("run it with -benchtime=1x")
@@ -82,8 +81,8 @@ func (g *grown) measure(b *testing.B, end int) {
 	g.fill(b, end)
 	per := float64(inserted)
 	b.ReportMetric(float64(time.Since(start).Nanoseconds())/1e3/per, "µs/msg")
-	b.ReportMetric(float64((cpu(b)-used).Nanoseconds())/1e3/per, "cpu-µs/msg")
-	b.ReportMetric(float64(written(b)-wrote)/per, "written/msg")
+	b.ReportMetric(float64((cpuTime(b)-used).Nanoseconds())/1e3/per, "cpu-µs/msg")
+	b.ReportMetric(float64(bytesWritten(b)-wrote)/per, "written/msg")
 	const gets = 1000
 	start = time.Now()
 	for i := range gets {

@@ -13,10 +13,9 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
-// BenchmarkInsert inserts messages with payloads of one size, 32 a batch, into archives in
-// memory and on disk, with a checkpoint at the end. Beside them it appends the same payloads
-// to a file, which no archive on disk can be faster than. One operation is one message: set
-// -benchtime=2000x or so.
+// BenchmarkInsert inserts messages of one size, in batches of 32, into archives in memory and on disk, and then
+// checkpoints. As a baseline for the disk, "append" writes the same payloads to a plain file. One operation is one
+// message: use about -benchtime=2000x.
 func BenchmarkInsert(b *testing.B) {
 	for _, size := range []int{1_000, 10_000, 50_000, 150_000} {
 		for _, kind := range []struct {
@@ -28,7 +27,7 @@ func BenchmarkInsert(b *testing.B) {
 			{"sqlite-file", func(b *testing.B) archive.Backend { return open(b, filepath.Join(b.TempDir(), "archive.db")) }},
 		} {
 			b.Run(fmt.Sprintf("payload=%d/%s", size, kind.name), func(b *testing.B) {
-				backend, ctx := kind.open(b), context.WithoutCancel(b.Context()) // as package archive inserts
+				backend, ctx := kind.open(b), context.WithoutCancel(b.Context()) // as package archive does
 				inBatches(b, size, func(rows []archive.Row) error {
 					_, err := backend.Insert(ctx, rows)
 					return err
@@ -61,8 +60,8 @@ func BenchmarkInsert(b *testing.B) {
 	}
 }
 
-// inBatches calls keep with b.N messages that differ in their keys, 32 at a time.
-func inBatches(b *testing.B, size int, keep func([]archive.Row) error) {
+// inBatches calls store with b.N messages that differ in their keys, 32 at a time.
+func inBatches(b *testing.B, size int, store func([]archive.Row) error) {
 	b.Helper()
 	template := archivetest.Numbered(1, 0, size)
 	b.SetBytes(int64(size))
@@ -76,7 +75,7 @@ func inBatches(b *testing.B, size int, keep func([]archive.Row) error) {
 			binary.BigEndian.PutUint64(row.Key.Hash[:], uint64(n)*0x9e3779b97f4a7c15) // in no order, as hashes are
 			batch = append(batch, row)
 		}
-		if err := keep(batch); err != nil {
+		if err := store(batch); err != nil {
 			b.Fatal(err)
 		}
 	}

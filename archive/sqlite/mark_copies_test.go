@@ -11,7 +11,7 @@ import (
 var copiers = map[string]func(t *testing.T, d *Database, to string){
 	"cp": func(t *testing.T, d *Database, to string) { copyOver(t, d.file, to) },
 	"VACUUM INTO": func(t *testing.T, d *Database, to string) {
-		asEarlierRelease(t, d.file, "VACUUM INTO '"+to+"'")()
+		execRaw(t, d.file, "VACUUM INTO '"+to+"'")()
 	},
 	"backup API": func(t *testing.T, d *Database, to string) {
 		conn, err := d.reader.Conn(t.Context())
@@ -21,16 +21,16 @@ var copiers = map[string]func(t *testing.T, d *Database, to string){
 	},
 }
 
-// insertInRows inserts 9 rows for each of the tens, none with a payload in a segment.
-func insertInRows(t *testing.T, d *Database, fromTen, toTen int) {
+// insertInline inserts the batches in [fromBatch, toBatch). Each has 9 rows, none with a payload in a segment.
+func insertInline(t *testing.T, d *Database, fromBatch, toBatch int) {
 	t.Helper()
-	for ten := fromTen; ten < toTen; ten++ {
-		mustInsert(t, d, mixed(10*ten+1, 9))
+	for i := fromBatch; i < toBatch; i++ {
+		mustInsert(t, d, mixedRows(10*i+1, 9))
 	}
 }
 
-// A copy of a running node's file is put beside a log that the same run began one checkpoint later. The
-// node runs on a backup, whose schema_version began as that of any copy by the backup API.
+// Open refuses a copy of a running node's file next to the WAL that the node began one checkpoint later. The node runs
+// on a backup, so its schema_version started at the same value as in any copy made by SQLite's backup API.
 func TestCopyOfARunningNode(t *testing.T) {
 	source := newName(t)
 	must(t, openFile(t, Options{}, source).Close())
@@ -40,15 +40,15 @@ func TestCopyOfARunningNode(t *testing.T) {
 				t.Parallel()
 				live, copied := backupOf(t, source), newName(t)
 				d := openFile(t, Options{}, live)
-				insertInRows(t, d, 0, 5)
+				insertInline(t, d, 0, 5)
 				must(t, d.Checkpoint(t.Context()))
 				if when == "between checkpoints" {
-					insertInRows(t, d, 5, 10)
+					insertInline(t, d, 5, 10)
 				}
 				copyFile(t, d, copied)
-				insertInRows(t, d, 10, 30)
+				insertInline(t, d, 10, 30)
 				must(t, d.Checkpoint(t.Context()))
-				insertInRows(t, d, 30, 35)
+				insertInline(t, d, 30, 35)
 				copyOver(t, live+"-wal", copied+"-wal")
 				requireUnchanged(t, copied, func() {
 					_, err := Options{Exclusive: true}.Open(t.Context(), copied)
@@ -59,13 +59,13 @@ func TestCopyOfARunningNode(t *testing.T) {
 	}
 }
 
-// VACUUM INTO moves pages, so its copy does not even fit the log that it was made from.
+// VACUUM INTO moves pages, so Open must refuse its copy even next to the WAL from the time of the copying.
 func TestVacuumedCopyBesideTheSameLog(t *testing.T) {
 	live, copied := newName(t), newName(t)
 	d := openFile(t, Options{}, live)
-	insertInRows(t, d, 0, 5)
+	insertInline(t, d, 0, 5)
 	must(t, d.Checkpoint(t.Context()))
-	insertInRows(t, d, 5, 6)
+	insertInline(t, d, 5, 6)
 	copiers["VACUUM INTO"](t, d, copied)
 	copyOver(t, live+"-wal", copied+"-wal")
 	_, err := Open(t.Context(), copied)
@@ -77,7 +77,7 @@ func TestOwnLogNeedsNoIntegrityCheck(t *testing.T) {
 	name := newName(t)
 	d := openFile(t, Options{}, name)
 	for i, mode := range []string{"PASSIVE", "TRUNCATE", "PASSIVE"} {
-		mustInsert(t, d, mixed(i+1, 1))
+		mustInsert(t, d, mixedRows(i+1, 1))
 		var logged strings.Builder
 		foreign, err := hasForeignLog(t.Context(), copyOf(t, name), slog.New(slog.NewTextHandler(&logged, nil)))
 		if foreign || err != nil || logged.Len() > 0 {
@@ -87,17 +87,18 @@ func TestOwnLogNeedsNoIntegrityCheck(t *testing.T) {
 	}
 }
 
-// A node is killed while it migrates a copy by the backup API: the log has another schema_version.
+// A node is killed while it migrates a copy made by the backup API. Open must accept its WAL, although the
+// schema_version there differs from the file's.
 func TestOwnLogOfAMigration(t *testing.T) {
 	source, name := newName(t), newName(t)
 	d := openFile(t, Options{}, source)
-	insertInRows(t, d, 0, 1)
+	insertInline(t, d, 0, 1)
 	unmark(t, d)
 	copiers["backup API"](t, d, name)
 	must(t, os.Mkdir(PayloadDir(name), 0o755))
-	asEarlierRelease(t, name, toVersion5+`
+	execRaw(t, name, toVersion5+`
 		UPDATE goose_db_version SET version_id = 4 WHERE version_id = 5; PRAGMA schema_version = 1`)()
-	defer asEarlierRelease(t, name, `BEGIN; CREATE TABLE next (n); DROP TABLE next;
+	defer execRaw(t, name, `BEGIN; CREATE TABLE next (n); DROP TABLE next;
 		UPDATE goose_db_version SET version_id = 5 WHERE version_id = 4; COMMIT`)()
-	requireRows(t, copyOf(t, name), mixed(1, 9))
+	requireRows(t, copyOf(t, name), mixedRows(1, 9))
 }

@@ -35,8 +35,8 @@ func noProgress(int64, int64) {}
 // newName returns the name of an archive in a folder of its own.
 func newName(t *testing.T) string { return filepath.Join(t.TempDir(), "relay.db") }
 
-// mixed returns n rows. Every tenth has its payload in a segment.
-func mixed(from, n int) (rows []archive.Row) {
+// mixedRows returns n rows. Every tenth has its payload in a segment.
+func mixedRows(from, n int) (rows []archive.Row) {
 	for i := from; i < from+n; i++ {
 		size := 200
 		if i%10 == 0 {
@@ -47,7 +47,7 @@ func mixed(from, n int) (rows []archive.Row) {
 	return rows
 }
 
-// copyOf copies the folder of an archive. Of an open archive, that is what a killed node leaves.
+// copyOf copies the folder of an archive. If the archive is open, the copy is what a killed node leaves.
 func copyOf(t *testing.T, name string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -69,8 +69,8 @@ func copyOver(t *testing.T, from, to string) {
 	must(t, os.WriteFile(to, data, 0o644))
 }
 
-// contents returns the checksums of the files in a folder, without locks and indexes of logs.
-func contents(t *testing.T, dir string) map[string]string {
+// checksums returns the checksum of each non-empty file under dir, except .lock and -shm files.
+func checksums(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	sums := make(map[string]string)
 	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
@@ -89,9 +89,9 @@ func contents(t *testing.T, dir string) map[string]string {
 // requireUnchanged fails if action changes a file in the folder of an archive.
 func requireUnchanged(t *testing.T, name string, action func()) {
 	t.Helper()
-	before := contents(t, filepath.Dir(name))
+	before := checksums(t, filepath.Dir(name))
 	action()
-	if diff := cmp.Diff(before, contents(t, filepath.Dir(name))); diff != "" {
+	if diff := cmp.Diff(before, checksums(t, filepath.Dir(name))); diff != "" {
 		t.Fatalf("files changed (-before +after):\n%s", diff)
 	}
 }
@@ -112,8 +112,9 @@ func requireRows(t *testing.T, name string, rows []archive.Row) {
 	}
 }
 
-// asEarlierRelease runs statements on a file without looking at marks, and keeps it open until done is called.
-func asEarlierRelease(t *testing.T, name, statements string) (done func()) {
+// execRaw runs statements on a file, and keeps it open until done is called. Like an earlier release, it ignores the
+// mark: the number in the header (page 1) that ties a file to its WAL, or "log". See mark.go.
+func execRaw(t *testing.T, name, statements string) (done func()) {
 	t.Helper()
 	db, err := sql.Open("sqlite", name)
 	must(t, err)
@@ -143,14 +144,14 @@ func logHasHeader(t *testing.T, name string) (found bool) {
 	return found
 }
 
-// A copy is put beside the log of a node that went on after the copy was made, and then crashed. Nothing
-// that opens the copy changes it, and without the log it is whole.
+// A node keeps writing after its archive was copied, and crashes. Its log is put next to the copy. Open, Backup and
+// Restore must refuse the copy and leave it unchanged. Without the log, the copy is intact.
 func TestForeignLog(t *testing.T) {
 	const n = 200
 	for _, c := range []struct {
-		name           string
-		plain, earlier bool // the copy is by cp of the closed archive; it and the log are of an earlier release
-		log            string
+		name               string
+		plainCopy, earlier bool // plainCopy: cp of the closed archive; earlier: copy and log have no marks
+		log                string
 	}{
 		{name: "backup", log: "long"},
 		{name: "backup", log: "short"},
@@ -158,11 +159,11 @@ func TestForeignLog(t *testing.T) {
 		{name: "backup of an earlier release", earlier: true, log: "long"},
 		{name: "backup of an earlier release", earlier: true, log: "short"},
 		{name: "backup of an earlier release", earlier: true, log: "whole"},
-		{name: "plain copy", plain: true, log: "long"},
-		{name: "plain copy", plain: true, log: "short"},
-		{name: "plain copy", plain: true, log: "whole"},
-		{name: "plain copy of an earlier release", plain: true, earlier: true, log: "long"},
-		{name: "plain copy of an earlier release", plain: true, earlier: true, log: "short"},
+		{name: "plain copy", plainCopy: true, log: "long"},
+		{name: "plain copy", plainCopy: true, log: "short"},
+		{name: "plain copy", plainCopy: true, log: "whole"},
+		{name: "plain copy of an earlier release", plainCopy: true, earlier: true, log: "long"},
+		{name: "plain copy of an earlier release", plainCopy: true, earlier: true, log: "short"},
 	} {
 		t.Run(c.name+", "+c.log+" log", func(t *testing.T) {
 			t.Parallel()
@@ -175,19 +176,19 @@ func TestForeignLog(t *testing.T) {
 				return d
 			}
 			d := open()
-			mustInsert(t, d, mixed(0, n))
+			mustInsert(t, d, mixedRows(0, n))
 			var backup string
-			if c.plain {
+			if c.plainCopy {
 				must(t, d.Close())
 				backup, d = copyOf(t, live), open()
 			} else if backup = backupOf(t, live); c.earlier {
-				asEarlierRelease(t, backup, setMarkSQL(0, 0))()
+				execRaw(t, backup, setMarkSQL(0, 0))()
 			}
-			mustDelete(t, d, mixed(0, n))
-			mustInsert(t, d, mixed(n, 2*n))
-			if c.log != "whole" { // which makes of the copy an intact archive with other messages
+			mustDelete(t, d, mixedRows(0, n))
+			mustInsert(t, d, mixedRows(n, 2*n))
+			if c.log != "whole" { // the whole log would turn the copy into an intact archive with other messages
 				checkpointKeepingMark(t, d)
-				mustInsert(t, d, mixed(3*n+1, map[string]int{"short": 1, "long": 100}[c.log]))
+				mustInsert(t, d, mixedRows(3*n+1, map[string]int{"short": 1, "long": 100}[c.log]))
 			}
 			if logHasHeader(t, live) == (c.log == "short") {
 				t.Fatal("only the short log must lack page 1")
@@ -205,19 +206,19 @@ func TestForeignLog(t *testing.T) {
 				requireError(t, Restore(t.Context(), backup, newName(t), nil), want)
 			})
 			must(t, os.Remove(backup+"-wal"))
-			requireRows(t, backup, mixed(0, n))
+			requireRows(t, backup, mixedRows(0, n))
 		})
 	}
 }
 
-// This log changes no size, and would replace the messages of the backup with no sign of damage.
+// A foreign log is refused even if it keeps the file's size. It would change the backup's messages unnoticed.
 func TestForeignLogOfTheSameSize(t *testing.T) {
 	live := newName(t)
 	d := openFile(t, Options{}, live)
-	mustInsert(t, d, mixed(1, 3))
+	mustInsert(t, d, mixedRows(1, 3))
 	backup := backupOf(t, live)
 	must(t, d.Checkpoint(t.Context()))
-	mustDelete(t, d, mixed(1, 3))
+	mustDelete(t, d, mixedRows(1, 3))
 	copyOver(t, live+"-wal", backup+"-wal")
 	_, err := Open(t.Context(), backup)
 	requireError(t, err, "is the WAL of another archive")
@@ -226,14 +227,14 @@ func TestForeignLogOfTheSameSize(t *testing.T) {
 // A node that was started on a backup recovers its own log, whenever it crashes.
 func TestOwnLogOfABackup(t *testing.T) {
 	source := newName(t)
-	mustInsert(t, openFile(t, Options{}, source), mixed(0, 20))
+	mustInsert(t, openFile(t, Options{}, source), mixedRows(0, 20))
 	for _, earlier := range []bool{false, true} {
-		for _, reader := range []bool{false, true} { // it keeps the new mark from reaching the file
+		for _, reader := range []bool{false, true} { // a reader keeps the new mark from reaching the file
 			t.Run(fmt.Sprintf("earlier=%v,reader=%v", earlier, reader), func(t *testing.T) {
 				t.Parallel()
 				name := backupOf(t, source)
 				if earlier {
-					asEarlierRelease(t, name, setMarkSQL(0, 0))()
+					execRaw(t, name, setMarkSQL(0, 0))()
 				}
 				endReader := func() {}
 				if reader {
@@ -241,52 +242,53 @@ func TestOwnLogOfABackup(t *testing.T) {
 					endReader = func() { must(t, tx.Rollback()) }
 				}
 				d := openFile(t, Options{}, name)
-				requireRows(t, copyOf(t, name), mixed(0, 20))
-				mustInsert(t, d, mixed(20, 101))
+				requireRows(t, copyOf(t, name), mixedRows(0, 20))
+				mustInsert(t, d, mixedRows(20, 101))
 				if h, _ := fileHeader(t.Context(), name); (h.mark <= 0) != reader {
 					t.Fatalf("the file has the mark %d", h.mark)
 				}
-				requireRows(t, copyOf(t, name), mixed(0, 121))
+				requireRows(t, copyOf(t, name), mixedRows(0, 121))
 				endReader()
 				checkpointKeepingMark(t, d)
-				mustInsert(t, d, mixed(121, 1))
+				mustInsert(t, d, mixedRows(121, 1))
 				if logHasHeader(t, name) {
 					t.Fatal("the last log must lack page 1")
 				}
-				requireRows(t, copyOf(t, name), mixed(0, 122))
+				requireRows(t, copyOf(t, name), mixedRows(0, 122))
 			})
 		}
 	}
 }
 
-// The log that a killed node of an earlier release left is recovered, also if it ran on a backup.
+// Open recovers the log of a killed node of an earlier release, even if that node ran on a backup.
 func TestOwnLogOfAnEarlierRelease(t *testing.T) {
 	name := newName(t)
 	must(t, openFile(t, Options{}, name).Close())
 	for _, name := range []string{name, backupOf(t, name)} {
 		d := openFile(t, Options{}, name)
 		unmark(t, d)
-		mustInsert(t, d, mixed(0, 100))
-		requireRows(t, copyOf(t, name), mixed(0, 100))
+		mustInsert(t, d, mixedRows(0, 100))
+		requireRows(t, copyOf(t, name), mixedRows(0, 100))
 	}
 }
 
-// An earlier release ran on a backup, and was killed before it wrote page 1.
+// Open accepts the log of an earlier release that ran on a backup, and was killed before it wrote page 1.
 func TestShortLogOfAnEarlierReleaseOnABackup(t *testing.T) {
 	source := newName(t)
-	mustInsert(t, openFile(t, Options{}, source), mixed(1, 3))
+	mustInsert(t, openFile(t, Options{}, source), mixedRows(1, 3))
 	name := backupOf(t, source)
-	defer asEarlierRelease(t, name, "DELETE FROM messages WHERE timestamp = 3; "+recountSQL)()
+	defer execRaw(t, name, "DELETE FROM messages WHERE timestamp = 3; "+recountSQL)()
 	if logHasHeader(t, name) {
 		t.Fatal("the log must lack page 1")
 	}
-	requireRows(t, copyOf(t, name), mixed(1, 2))
+	requireRows(t, copyOf(t, name), mixedRows(1, 2))
 }
 
-// An earlier release keeps the mark of a backup while it adds payloads, and leaves a torn tail.
+// An earlier release adds payloads to a backup, leaves uncommitted bytes after them, and keeps the backup's mark. Open
+// must not mistake these payloads for another archive's.
 func TestBackupUsedByAnEarlierRelease(t *testing.T) {
 	source := newName(t)
-	mustInsert(t, openFile(t, Options{}, source), mixed(0, 20))
+	mustInsert(t, openFile(t, Options{}, source), mixedRows(0, 20))
 	name := backupOf(t, source)
 	db, err := poolWithoutLog(name)
 	must(t, err)
@@ -294,17 +296,17 @@ func TestBackupUsedByAnEarlierRelease(t *testing.T) {
 	must(t, db.QueryRow("SELECT * FROM pragma_application_id, pragma_user_version").Scan(&h.previousMark, &h.mark))
 	must(t, db.Close())
 	d := openFile(t, Options{}, name)
-	mustInsert(t, d, mixed(20, 20))
+	mustInsert(t, d, mixedRows(20, 20))
 	must(t, d.Close())
-	asEarlierRelease(t, name, setMarkSQL(h.previousMark, h.mark))()
+	execRaw(t, name, setMarkSQL(h.previousMark, h.mark))()
 	must(t, os.Truncate(filepath.Join(PayloadDir(name), "00000001"), 1<<20))
-	requireRows(t, name, mixed(0, 40))
+	requireRows(t, name, mixedRows(0, 40))
 }
 
-// A frame that a loss of power has torn says nothing about the origin of the log.
+// readLog must not return a frame torn by a power loss, since its marks say nothing about the origin of the log.
 func TestTornFramesAreNotRead(t *testing.T) {
 	name := newName(t)
-	mustInsert(t, openFile(t, Options{}, name), mixed(0, 20))
+	mustInsert(t, openFile(t, Options{}, name), mixedRows(0, 20))
 	crashed := copyOf(t, name)
 	log, err := os.ReadFile(crashed + "-wal")
 	must(t, err)
@@ -315,20 +317,20 @@ func TestTornFramesAreNotRead(t *testing.T) {
 	}
 }
 
-// The file of a backup is moved into place without its folder. Neither it nor the payloads there change.
+// If a backup's file is put in place without its payload folder, Open refuses it and changes nothing.
 func TestForeignPayloads(t *testing.T) {
-	for name, goOn := range map[string]func(*testing.T, *Database){
-		"longer segment": func(t *testing.T, d *Database) { mustInsert(t, d, mixed(30, 1)) },
-		"more segments":  func(t *testing.T, d *Database) { mustInsert(t, d, mixed(30, 100)) },
-		"fewer segments": func(t *testing.T, d *Database) { mustDelete(t, d, mixed(0, 20)) },
+	for name, change := range map[string]func(*testing.T, *Database){
+		"longer segment": func(t *testing.T, d *Database) { mustInsert(t, d, mixedRows(30, 1)) },
+		"more segments":  func(t *testing.T, d *Database) { mustInsert(t, d, mixedRows(30, 100)) },
+		"fewer segments": func(t *testing.T, d *Database) { mustDelete(t, d, mixedRows(0, 20)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			live := newName(t)
 			d := openFile(t, Options{segmentBytes: 2 * InlineBytes}, live)
-			mustInsert(t, d, mixed(0, 30))
+			mustInsert(t, d, mixedRows(0, 30))
 			backup := backupOf(t, live)
-			goOn(t, d)
+			change(t, d)
 			must(t, d.Close())
 			copyOver(t, backup, live)
 			requireUnchanged(t, live, func() {
@@ -337,7 +339,7 @@ func TestForeignPayloads(t *testing.T) {
 			})
 			must(t, os.RemoveAll(PayloadDir(live)))
 			must(t, os.Rename(PayloadDir(backup), PayloadDir(live)))
-			requireRows(t, live, mixed(0, 30))
+			requireRows(t, live, mixedRows(0, 30))
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// A model is what a database is to hold.
+// A model holds a database and the rows that it should contain.
 type model struct {
 	*testing.T
 
@@ -26,14 +26,13 @@ type model struct {
 	gone []archive.Row // deleted, to be inserted again
 }
 
-// Inserts, deletes, checkpoints, closed and killed processes in any order: what is
-// there is what the model says, and no segment is left that holds nothing. Payloads
-// lie in rows and in segments of a few.
+// After any sequence of inserts, deletes, checkpoints, restarts and kills, the database has the model's rows, and empty
+// segments are dropped. Some payloads are stored in rows, and the others in small segments.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	o := Options{inlineBytes: 12, segmentBytes: 60, checkpointBytes: 100, partitionRows: 4, pragmas: []string{"synchronous(OFF)"}} // no power is lost
 	rapid.Check(t, func(rt *rapid.T) {
-		file := rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(rt, "file") // which takes ten times as long
+		file := rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(rt, "file") // rare: a file takes ten times as long
 		m := &model{T: t, o: o, dir: testutil.MemoryDir(t), file: file}
 		m.open()
 		defer func() { m.close(rt) }()
@@ -94,7 +93,7 @@ func (m *model) delete(t *rapid.T) {
 	if rapid.Bool().Draw(t, "oldest") {
 		rows = m.rows[:len(rows)]
 	}
-	rows = slices.Concat(rows, drawnFrom(t, m.gone)) // those are not there
+	rows = slices.Concat(rows, drawnFrom(t, m.gone)) // already deleted
 	if err := m.d.Delete(m.Context(), keysOf(rows)); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +115,7 @@ func (m *model) reopen(t *rapid.T) {
 	}
 }
 
-// kill goes on with a copy of what is there, beside which the other is closed.
+// kill simulates a killed process: it copies the open archive, closes the original, and opens the copy.
 func (m *model) kill(t *rapid.T) {
 	if m.file == 0 {
 		return
@@ -134,12 +133,12 @@ func (m *model) kill(t *rapid.T) {
 	}
 }
 
-// requireDropped fails if something is kept that holds nothing, but the last.
+// requireDropped fails if an empty segment or partition is kept, other than the newest of each.
 func (m *model) requireDropped() {
 	if m.file == 0 {
 		return
 	}
-	known, files := held(m, m.d)
+	known, files := listSegments(m, m.d)
 	empty, err := queryInts(m.Context(), m.d.reader, `SELECT number FROM segments s WHERE number > 0
 		AND NOT EXISTS (SELECT 1 FROM messages WHERE segment = s.number)
 		UNION SELECT number FROM partitions e WHERE NOT EXISTS (SELECT 1 FROM messages WHERE partition = e.number) AND number > 0`)

@@ -20,8 +20,7 @@ func mustLink(t *testing.T, target, link string) {
 	}
 }
 
-// However a file is called, its payloads are those beside it, and they stay there
-// when the working directory changes.
+// All paths and links to a file lead to the same payload folder, even after the working directory changes.
 func TestNamesOfOneFile(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
@@ -30,17 +29,17 @@ func TestNamesOfOneFile(t *testing.T) {
 	}
 	name := filepath.Join(dir, "real", "archive.db")
 	mustLink(t, "real", "dir")
-	mustLink(t, "real/archive.db", "relative.db") // nothing is there yet
+	mustLink(t, "real/archive.db", "relative.db") // the target does not exist yet
 	mustLink(t, "relative.db", "second.db")
 	mustLink(t, name, "absolute.db")
 	var rows []archive.Row
 	var handles []*Database
-	for i, called := range []string{
+	for i, path := range []string{
 		"second.db", "relative.db", name, "real/archive.db", "real/archive.db/", "dir/archive.db", "dir/../absolute.db", "absolute.db",
 	} {
-		d := openFile(t, Options{}, called)
+		d := openFile(t, Options{}, path)
 		if d.Lost() != 0 {
-			t.Fatalf("%s: %d rows lost", called, d.Lost())
+			t.Fatalf("%s: %d rows lost", path, d.Lost())
 		}
 		rows, handles = append(rows, archivetest.Numbered(uint64(i), int64(i), 10_000)), append(handles, d)
 		mustInsert(t, d, rows[i:])
@@ -69,11 +68,11 @@ func TestNamesThatLeadNowhere(t *testing.T) {
 	}
 }
 
-// A segment that was on the disk and is not there any more was not lost with the
-// power: the disk is another, or is not mounted. Rows stay.
+// A power loss cannot remove an fsynced segment, so if one is missing, the disk is the wrong one or is not mounted.
+// Open must fail, and delete no row.
 func TestMissingSegmentIsRefused(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	rows := placed(3)
+	rows := tinyRows(3)
 	d := openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, rows[:2])
 	if err := d.Checkpoint(t.Context()); err != nil {
@@ -90,10 +89,10 @@ func TestMissingSegmentIsRefused(t *testing.T) {
 	if err := errors.Join(os.Remove(PayloadDir(name)), os.Rename(aside, PayloadDir(name))); err != nil {
 		t.Fatal(err)
 	}
-	requireWhole(t, name, rows)
+	requireNoneLost(t, name, rows)
 }
 
-// One process at a time has a file for itself; others may read and write it meanwhile.
+// Only one handle at a time can have a file open with Exclusive. Handles without that option can still use it.
 func TestExclusive(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	o := Options{Exclusive: true}
@@ -102,8 +101,8 @@ func TestExclusive(t *testing.T) {
 	if _, err := o.Open(t.Context(), name+".link"); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d uses it", os.Getpid())) {
 		t.Errorf("a second time: %v", err)
 	}
-	mustInsert(t, openFile(t, Options{}, name), placed(1))
-	requireGets(t, d, placed(1))
+	mustInsert(t, openFile(t, Options{}, name), tinyRows(1))
+	requireGets(t, d, tinyRows(1))
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}

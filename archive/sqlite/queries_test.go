@@ -41,13 +41,13 @@ func holdQuery(t *testing.T, d *Database) (end func()) {
 	return end
 }
 
-// Queries that never end have every connection, and 24 clients wait behind them. The archive stores,
-// fsyncs, checkpoints and applies its retention all the same. Afterwards each client gets its answer.
+// Blocked queries hold all query connections, and 24 clients wait for one. The archive must still store, fsync,
+// checkpoint and apply its retention. Afterwards each client gets its answer.
 func TestQueriesForRareTopics(t *testing.T) {
 	t.Parallel()
 	const messages, size, retained = 200, 5000, 50 * 5000
 	d := openFile(t, Options{checkpointBytes: 64 << 10, logBytes: 64 << 10}, newName(t))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // expires only if the test fails
 	defer cancel()
 	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Bytes: retained, Age: time.Hour}, PruneAfter: make(chan struct{})})
 	must(t, err)
@@ -85,8 +85,8 @@ func TestQueriesForRareTopics(t *testing.T) {
 	}
 }
 
-// A query that is cancelled at any point of a row ends, with its rows or an error. A deadlock there
-// needs a coincidence, hence the many attempts.
+// A Select that is cancelled while it scans a row must return all rows or an error, and not deadlock. A deadlock
+// depends on exact timing, hence the many attempts.
 func TestCancelAmidRows(t *testing.T) {
 	testutil.Slow(t)
 	const stored = 1000
@@ -116,17 +116,17 @@ func TestCancelAmidRows(t *testing.T) {
 	must(t, d.Close())
 }
 
-// Each query begins before the one before it ends, as with a few busy clients. SQLite alone would never
-// restart the log.
+// The WAL stays bounded although queries always overlap, as with a few busy clients. SQLite alone would
+// never restart it.
 func TestLogBesideOverlappingQueries(t *testing.T) {
 	t.Parallel()
 	const limit = 256 << 10
 	d := openFile(t, Options{logBytes: limit, checkpointBytes: limit / 2, Interval: time.Hour}, newName(t))
-	end, most := holdQuery(t, d), int64(0)
-	for i := range 200 { // about 20 times the limit
+	end, peak := holdQuery(t, d), int64(0)
+	for i := range 200 { // writes about 20 times the limit
 		mustInsert(t, d, []archive.Row{archivetest.Numbered(uint64(i), int64(i), 100)})
 		must(t, d.flusher.wait())
-		most = max(most, onDisk(t, d.logPath))
+		peak = max(peak, diskUsage(t, d.logPath))
 		if d.queryGate.checkpointPending.Load() { // the next query would wait
 			for end(); d.queryGate.checkpointPending.Load(); {
 				runtime.Gosched()
@@ -136,38 +136,38 @@ func TestLogBesideOverlappingQueries(t *testing.T) {
 		end()
 		end = next
 	}
-	if most > 2*limit {
-		t.Errorf("the log took %d bytes, want at most %d", most, 2*limit)
+	if peak > 2*limit {
+		t.Errorf("the log took %d bytes, want at most %d", peak, 2*limit)
 	}
 }
 
-// Checkpoint returns beside a query that never ends, and the rest of the log is moved after the query.
+// Checkpoint does not wait for a running query. The rest of the WAL is moved into the file when the query ends.
 func TestCheckpointBesideQuery(t *testing.T) {
 	t.Parallel()
 	d := openFile(t, Options{}, newName(t))
 	must(t, d.Checkpoint(t.Context()))
-	end, empty := holdQuery(t, d), onDisk(t, d.file)
+	end, empty := holdQuery(t, d), diskUsage(t, d.file)
 	mustInsert(t, d, []archive.Row{archivetest.Numbered(1, 1, InlineBytes-1)}) // needs a new page
 	must(t, d.Checkpoint(t.Context()))
 	must(t, d.Fsync(t.Context()))
 	for end(); d.queryGate.checkpointPending.Load(); {
 		runtime.Gosched()
 	}
-	if size := onDisk(t, d.file); size <= empty {
+	if size := diskUsage(t, d.file); size <= empty {
 		t.Errorf("the file has %d bytes, as without the row", size)
 	}
 }
 
 // With a retention by count or age, the files shrink and grow with the messages that are kept.
 func TestFilesOfAPrunedArchive(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	const size, kept, batch = 150_000, 100, 10 // 15 MB
 	name := newName(t)
 	d := openFile(t, Options{Pruned: true}, name)
 	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Count: kept}})
 	must(t, err)
-	most, row := int64(0), archivetest.Numbered(0, 0, size)
+	peak, row := int64(0), archivetest.Numbered(0, 0, size)
 	for i := range 4 * kept / batch {
 		rows := make([]archive.Row, batch)
 		for j := range rows {
@@ -178,10 +178,10 @@ func TestFilesOfAPrunedArchive(t *testing.T) {
 		mustInsert(t, d, rows)
 		must(t, d.flusher.wait())
 		must(t, a.Prune(t.Context()))
-		most = max(most, onDisk(t, filepath.Dir(name)))
+		peak = max(peak, diskUsage(t, filepath.Dir(name)))
 	}
-	if most > 2*kept*size {
-		t.Errorf("%d bytes of messages took %d on the disk, want at most twice as many", kept*size, most)
+	if peak > 2*kept*size {
+		t.Errorf("%d bytes of messages took %d on the disk, want at most twice as many", kept*size, peak)
 	}
 	stored, err := d.Size(t.Context())
 	must(t, err)

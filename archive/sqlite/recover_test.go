@@ -11,11 +11,10 @@ import (
 	"github.com/msgpath/msgpath/archive/archivetest"
 )
 
-// A loss of power may take the name of a segment that was begun and not
-// synchronised. The rows in it are lost, and the file goes on.
+// A power loss may remove a new segment that was never fsynced. Its rows are lost, but the archive stays usable.
 func TestBegunSegmentThatIsGone(t *testing.T) {
-	rows := placed(8) // 8 to 11 bytes, in their rows; 12+13 in segment 1, 14+15 in segment 2
-	for called, c := range map[string]struct {
+	rows := tinyRows(8) // payloads of 8 to 11 bytes are inline; 12+13 in segment 1, 14+15 in segment 2
+	for title, c := range map[string]struct {
 		gone string
 		kept int
 		fill func(t *testing.T, d *Database)
@@ -33,7 +32,7 @@ func TestBegunSegmentThatIsGone(t *testing.T) {
 			mustDelete(t, d, rows[4:6])
 		}},
 	} {
-		t.Run(called, func(t *testing.T) {
+		t.Run(title, func(t *testing.T) {
 			dir := t.TempDir()
 			before, name := nameIn(dir, 1), nameIn(dir, 2)
 			c.fill(t, openFile(t, segmented, before))
@@ -41,7 +40,7 @@ func TestBegunSegmentThatIsGone(t *testing.T) {
 			if err := os.Remove(filepath.Join(PayloadDir(name), c.gone)); err != nil {
 				t.Fatal(err)
 			}
-			requireGoesOn(t, name, rows[:c.kept])
+			requireUsable(t, name, rows[:c.kept])
 		})
 	}
 }
@@ -50,8 +49,8 @@ func TestBegunSegmentThatIsGone(t *testing.T) {
 // a segment.
 var segmented = Options{inlineBytes: 12, segmentBytes: 20}
 
-// requireGoesOn opens a file twice that holds rows, and inserts more of each kind.
-func requireGoesOn(t *testing.T, name string, rows []archive.Row) {
+// requireUsable checks that a file holds rows, accepts an inline and a segment payload, and has them all when reopened.
+func requireUsable(t *testing.T, name string, rows []archive.Row) {
 	t.Helper()
 	d, err := segmented.Open(t.Context(), name)
 	if err != nil {

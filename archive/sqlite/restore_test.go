@@ -18,13 +18,13 @@ func crashedWithBackup(t *testing.T) (file, backup string) {
 	t.Helper()
 	live := newName(t)
 	d := openFile(t, Options{Exclusive: true}, live)
-	mustInsert(t, d, mixed(0, 30))
+	mustInsert(t, d, mixedRows(0, 30))
 	backup = backupOf(t, live)
-	mustInsert(t, d, mixed(30, 30))
+	mustInsert(t, d, mixedRows(30, 30))
 	return copyOf(t, live), backup
 }
 
-func names(t *testing.T, dir string) (all []string) {
+func listDir(t *testing.T, dir string) (all []string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	must(t, err)
@@ -58,7 +58,7 @@ func TestRestore(t *testing.T) {
 		filepath.Dir(file):   {"relay.db", "relay.db.lock", "relay.db.payloads", "relay.db.replaced-1"},
 		restored.Replaced:    {"relay.db", "relay.db-shm", "relay.db-wal", "relay.db.payloads"},
 	} {
-		if diff := cmp.Diff(want, names(t, dir)); diff != "" {
+		if diff := cmp.Diff(want, listDir(t, dir)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", dir, diff)
 		}
 	}
@@ -67,25 +67,25 @@ func TestRestore(t *testing.T) {
 			t.Errorf("%s: %v, %v, want mode %v", name, info.Mode(), err, want)
 		}
 	}
-	requireRows(t, file, mixed(0, 30))
+	requireRows(t, file, mixedRows(0, 30))
 
 	// The former archive, whose messages are in its log, can be restored in turn.
 	must(t, Restore(t.Context(), filepath.Join(restored.Replaced, "relay.db"), file, nil))
-	requireRows(t, file, mixed(0, 60))
-	requireRows(t, filepath.Join(file+".replaced-2", "relay.db"), mixed(0, 30))
+	requireRows(t, file, mixedRows(0, 60))
+	requireRows(t, filepath.Join(file+".replaced-2", "relay.db"), mixedRows(0, 30))
 }
 
-// Links are followed, also one to an archive that does not exist yet.
+// Restore follows symbolic links, even to an archive that does not exist yet.
 func TestRestoreThroughLinks(t *testing.T) {
 	t.Parallel()
 	_, backup := crashedWithBackup(t)
 	file, toFile, toBackup := newName(t), newName(t), newName(t)
 	must(t, errors.Join(os.Symlink(file, toFile), os.Symlink(backup, toBackup)))
 	restored, err := Options{}.Restore(t.Context(), toBackup, toFile, nil)
-	if err != nil || restored.Replaced != "" || len(names(t, filepath.Dir(toFile))) != 1 {
-		t.Fatalf("%+v, %v; beside the link: %v", restored, err, names(t, filepath.Dir(toFile)))
+	if err != nil || restored.Replaced != "" || len(listDir(t, filepath.Dir(toFile))) != 1 {
+		t.Fatalf("%+v, %v; beside the link: %v", restored, err, listDir(t, filepath.Dir(toFile)))
 	}
-	requireRows(t, file, mixed(0, 30))
+	requireRows(t, file, mixedRows(0, 30))
 }
 
 func TestRestoreRefuses(t *testing.T) {
@@ -111,13 +111,13 @@ func TestRestoreRefuses(t *testing.T) {
 		{"half the payloads", "is incomplete", func(t *testing.T, _, backup string) { must(t, os.Truncate(segment(backup), 5000)) }},
 		{"damaged payload", "1 of the 30 messages", func(t *testing.T, _, backup string) { overwrite(t, segment(backup), 100) }},
 		{"damaged row", "1 of the 30 messages", func(t *testing.T, _, backup string) {
-			asEarlierRelease(t, backup, "UPDATE messages SET version = 77 WHERE rowid = 2")()
+			execRaw(t, backup, "UPDATE messages SET version = 77 WHERE rowid = 2")()
 		}},
 		{"damaged index", "the file of the backup is corrupt", func(t *testing.T, _, backup string) {
-			asEarlierRelease(t, backup, `PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, '1, 8', '2, 8')`)()
+			execRaw(t, backup, `PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, '1, 8', '2, 8')`)()
 		}},
 		{"newer release", "use the newer release", func(t *testing.T, _, backup string) {
-			asEarlierRelease(t, backup, "UPDATE goose_db_version SET version_id = 99")()
+			execRaw(t, backup, "UPDATE goose_db_version SET version_id = 99")()
 		}},
 		{"link to the archive", "the same file", func(t *testing.T, file, backup string) {
 			must(t, errors.Join(os.Remove(backup), os.Symlink(file, backup)))
@@ -146,7 +146,7 @@ func TestRestoreRefuses(t *testing.T) {
 func TestRestoreCancelled(t *testing.T) {
 	t.Parallel()
 	file, backup := crashedWithBackup(t)
-	for step := 1; step <= 4; step++ { // after the file, the segment, the messages, and all
+	for step := 1; step <= 4; step++ { // progress calls: file copied, segment copied, messages verified, done
 		ctx, cancel := context.WithCancel(t.Context())
 		left := step
 		requireUnchanged(t, file, func() {
@@ -163,8 +163,8 @@ func TestRestoreCancelled(t *testing.T) {
 	}
 }
 
-// moves is the number of renames that replace an archive with a log.
-const moves = 7
+// restoreRenames is how many renames Restore needs to replace an archive that has a WAL.
+const restoreRenames = 7
 
 func restoreWith(ctx context.Context, backup, file string, progress func(int64, int64), rename func(from, to string) error) error {
 	r := restoration{options: Options{}.withDefaults(), copier: copier{progress: progress}, rename: rename}
@@ -176,7 +176,7 @@ func restoreWith(ctx context.Context, backup, file string, progress func(int64, 
 func TestRestoreFailsToMove(t *testing.T) {
 	t.Parallel()
 	file, backup := crashedWithBackup(t)
-	for failing := 1; failing <= moves; failing++ {
+	for failing := 1; failing <= restoreRenames; failing++ {
 		left := failing
 		requireUnchanged(t, file, func() {
 			err := restoreWith(t.Context(), backup, file, noProgress, func(from, to string) error {
@@ -190,35 +190,35 @@ func TestRestoreFailsToMove(t *testing.T) {
 			}
 		})
 	}
-	requireRows(t, file, mixed(0, 60))
+	requireRows(t, file, mixedRows(0, 60))
 }
 
 // A restore is killed at each of its steps. A node then starts on the former archive, or is refused until the
 // restore is run again. No file of the former archive is lost.
 func TestRestoreKilled(t *testing.T) {
 	file, backup := crashedWithBackup(t)
-	former := contents(t, filepath.Dir(file))
+	former := checksums(t, filepath.Dir(file))
 	var copying, moving []string
 	must(t, restoreWith(t.Context(), backup, file,
 		func(int64, int64) { copying = append(copying, copyOf(t, file)) },
 		func(from, to string) error { moving = append(moving, copyOf(t, file)); return os.Rename(from, to) }))
-	if len(copying) < 3 || len(moving) != moves {
+	if len(copying) < 3 || len(moving) != restoreRenames {
 		t.Fatalf("killed %d times while copying and %d times while moving", len(copying), len(moving))
 	}
-	again := func(t *testing.T, killed string) {
+	restoreAgain := func(t *testing.T, killed string) {
 		restored, err := Options{}.Restore(t.Context(), backup, killed, nil)
 		must(t, err)
 		if !holdsAll(t, restored.Replaced, former) {
 			t.Errorf("%s lacks files of the former archive", restored.Replaced)
 		}
-		requireRows(t, killed, mixed(0, 30))
-		requireRows(t, filepath.Join(restored.Replaced, "relay.db"), mixed(0, 60))
+		requireRows(t, killed, mixedRows(0, 30))
+		requireRows(t, filepath.Join(restored.Replaced, "relay.db"), mixedRows(0, 60))
 	}
 	for _, killed := range copying {
 		t.Run("copying", func(t *testing.T) {
 			t.Parallel()
-			requireRows(t, copyOf(t, killed), mixed(0, 60))
-			again(t, killed)
+			requireRows(t, copyOf(t, killed), mixedRows(0, 60))
+			restoreAgain(t, killed)
 		})
 	}
 	for _, killed := range moving {
@@ -230,12 +230,12 @@ func TestRestoreKilled(t *testing.T) {
 					requireError(t, err, "run relaynode restore again")
 				}
 			})
-			again(t, killed)
+			restoreAgain(t, killed)
 		})
 	}
 }
 
-// A backup of an archive that is replaced meanwhile could have the rows of one and the payloads of the other.
+// Backup must fail if Restore replaces the archive meanwhile: it could copy the old rows and the new payloads.
 func TestBackupBesideRestore(t *testing.T) {
 	t.Parallel()
 	file, backup := crashedWithBackup(t)
@@ -247,14 +247,14 @@ func TestBackupBesideRestore(t *testing.T) {
 		}
 	})
 	requireError(t, err, "replaced meanwhile")
-	requireRows(t, file, mixed(0, 30))
+	requireRows(t, file, mixedRows(0, 30))
 }
 
 // holdsAll reports whether every file of want is in a folder or below it, under whatever name.
 func holdsAll(t *testing.T, dir string, want map[string]string) bool {
 	t.Helper()
 	missing := maps.Clone(want)
-	for _, sum := range contents(t, dir) {
+	for _, sum := range checksums(t, dir) {
 		maps.DeleteFunc(missing, func(_, wanted string) bool { return wanted == sum })
 	}
 	return len(missing) == 0

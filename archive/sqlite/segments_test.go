@@ -18,9 +18,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// small makes much happen with little: each payload goes to a segment, segments
-// are short, and every few inserts something is flushed.
-var small = Options{inlineBytes: 1, segmentBytes: 5000, checkpointBytes: 100_000}
+// smallLimits puts each payload into a segment, keeps segments short, and makes checkpoints frequent.
+var smallLimits = Options{inlineBytes: 1, segmentBytes: 5000, checkpointBytes: 100_000}
 
 func openFile(t *testing.T, o Options, name string) *Database {
 	t.Helper()
@@ -36,9 +35,8 @@ func openFile(t *testing.T, o Options, name string) *Database {
 	return d
 }
 
-// single leaves what one goroutine does, over and over, to runs without the race detector, for which
-// -short is set.
-func single(t *testing.T) {
+// skipIfShort skips a long single-goroutine test under -short, which is set for runs with the race detector.
+func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("one goroutine does the same over and over")
@@ -48,21 +46,21 @@ func single(t *testing.T) {
 func TestSmallSegments(t *testing.T) {
 	t.Parallel()
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
-		return openFile(t, small, filepath.Join(testutil.MemoryDir(t), "archive.db"))
+		return openFile(t, smallLimits, filepath.Join(testutil.MemoryDir(t), "archive.db"))
 	})
 }
 
 func TestSmallSegmentsInMemory(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
-	archivetest.Exercise(t, func(t *testing.T) archive.Backend { return openFile(t, small, Memory) })
+	archivetest.Exercise(t, func(t *testing.T) archive.Backend { return openFile(t, smallLimits, Memory) })
 }
 
-// Payloads of one length, of several batches and segments: each row has its own,
-// after a batch that was refused and with rows that were there before.
+// Each row gets its own payload back, even after a refused batch and a batch with duplicates. The payloads have equal
+// lengths, so that the length check cannot detect a mix-up.
 func TestPayloadsInMemory(t *testing.T) {
 	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 100}, Memory)
-	refuse(t, d, 13)
+	refuseInsert(t, d, 13)
 	var rows []archive.Row
 	for i := range uint64(40) {
 		rows = append(rows, archivetest.Numbered(i, int64(i), 32))
@@ -76,13 +74,13 @@ func TestPayloadsInMemory(t *testing.T) {
 		t.Fatalf("insert: %v, %v", fresh, err)
 	}
 	requireGets(t, d, slices.Concat(rows[:10], rows[20:]))
-	if want := (segments.Place{Segment: 8, Offset: 64}); d.nextPlace != want { // 4 a segment
+	if want := (segments.Place{Segment: 8, Offset: 64}); d.nextPlace != want { // 4 payloads per segment
 		t.Errorf("the next payload goes to %+v, want %+v", d.nextPlace, want)
 	}
 }
 
-// refuse has the database refuse a row.
-func refuse(t *testing.T, d *Database, timestamp int) {
+// refuseInsert makes the insert of a row with timestamp fail.
+func refuseInsert(t *testing.T, d *Database, timestamp int) {
 	t.Helper()
 	if _, err := d.writer.ExecContext(t.Context(), fmt.Sprintf(`CREATE TRIGGER refuse BEFORE INSERT ON messages
 		WHEN NEW.timestamp = %d BEGIN SELECT RAISE(ABORT, 'it is refused'); END`, timestamp)); err != nil {
@@ -92,17 +90,17 @@ func refuse(t *testing.T, d *Database, timestamp int) {
 
 func TestSyncEach(t *testing.T) {
 	testutil.Slow(t)
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
-	o := small
+	o := smallLimits
 	o.Sync = SyncEach
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
 		return openFile(t, o, filepath.Join(testutil.MemoryDir(t), "archive.db"))
 	})
 }
 
-// placed returns rows with payloads of 8 to 8+n-1 bytes.
-func placed(n int) (rows []archive.Row) {
+// tinyRows returns rows with payloads of 8 to 8+n-1 bytes.
+func tinyRows(n int) (rows []archive.Row) {
 	for i := range n {
 		rows = append(rows, archivetest.Numbered(uint64(i), int64(i), 8+i))
 	}
@@ -116,9 +114,8 @@ func mustInsert(t *testing.T, d *Database, rows []archive.Row) {
 	}
 }
 
-// crash copies what a process leaves that was killed now. payloads is what is
-// left of the first segment.
-func crash(t *testing.T, from string, payloads []byte) (to string) {
+// crashedCopy copies an open archive's file and WAL, as a crash leaves them. payloads becomes the copy's only segment.
+func crashedCopy(t *testing.T, from string, payloads []byte) (to string) {
 	t.Helper()
 	to = filepath.Join(testutil.MemoryDir(t), "archive.db")
 	for _, suffix := range []string{"", "-wal"} {
@@ -139,9 +136,8 @@ func crash(t *testing.T, from string, payloads []byte) (to string) {
 	return to
 }
 
-// requireRecovered opens a file after a crash that damaged the payloads that
-// intact is false for: their rows are gone, the others whole, and everything can
-// be inserted again.
+// requireRecovered opens a file after a crash. It checks that rows[i] has survived if intact(i) and is gone otherwise,
+// and that all rows can be inserted again.
 func requireRecovered(t *testing.T, name string, rows []archive.Row, intact func(i int) bool) {
 	t.Helper()
 	d, err := Options{inlineBytes: 1}.Open(t.Context(), name)
@@ -170,7 +166,7 @@ func requireRecovered(t *testing.T, name string, rows []archive.Row, intact func
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	requireWhole(t, name, rows)
+	requireNoneLost(t, name, rows)
 }
 
 func requireGets(t *testing.T, d *Database, rows []archive.Row) {
@@ -182,7 +178,7 @@ func requireGets(t *testing.T, d *Database, rows []archive.Row) {
 	}
 }
 
-func requireWhole(t *testing.T, name string, rows []archive.Row) {
+func requireNoneLost(t *testing.T, name string, rows []archive.Row) {
 	t.Helper()
 	d, err := Open(t.Context(), name)
 	if err != nil {
@@ -195,12 +191,11 @@ func requireWhole(t *testing.T, name string, rows []archive.Row) {
 	}
 }
 
-// unsyncedFile returns a file whose rows are in two batches of one segment, and
-// the segment's bytes. It stays open.
+// unsyncedFile returns an archive that is still open, its rows, and the content of its only segment.
 func unsyncedFile(t *testing.T) (name string, rows []archive.Row, payloads []byte) {
 	t.Helper()
 	name = filepath.Join(t.TempDir(), "archive.db")
-	rows = placed(4)
+	rows = tinyRows(4)
 	d := openFile(t, Options{inlineBytes: 1}, name)
 	for at := 0; at < len(rows); at += 2 {
 		mustInsert(t, d, rows[at:at+2])
@@ -212,11 +207,10 @@ func unsyncedFile(t *testing.T) (name string, rows []archive.Row, payloads []byt
 	return name, rows, payloads
 }
 
-// Power was lost after the rows reached the disk and before all of the payloads
-// did: at every length that the segment may be left with, and with zeros from
-// there on, as a file system leaves a file that it had grown already.
+// If power is lost after the rows reached the disk, Open drops exactly those with incomplete payloads. The segment is
+// cut at every length, and also zero-filled from there, as a file system leaves a file that it had already extended.
 func TestPayloadsTornAtEveryLength(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	name, rows, payloads := unsyncedFile(t)
 	for n := range len(payloads) + 1 {
@@ -228,26 +222,26 @@ func TestPayloadsTornAtEveryLength(t *testing.T) {
 			}
 			return end <= n
 		}
-		requireRecovered(t, crash(t, name, payloads[:n]), rows, intact)
+		requireRecovered(t, crashedCopy(t, name, payloads[:n]), rows, intact)
 
 		zeros := slices.Concat(payloads[:n], make([]byte, len(payloads)-n))
-		requireRecovered(t, crash(t, name, zeros), rows, func(i int) bool {
+		requireRecovered(t, crashedCopy(t, name, zeros), rows, func(i int) bool {
 			intact(i)
 			return string(zeros[end-8-i:end]) == string(rows[i].Message.GetPayload())
 		})
 	}
 }
 
-// Any byte that did not reach the disk costs its row and no other.
+// For any payload byte that did not reach the disk, Open drops that payload's row and no other.
 func TestEveryDamagedByteIsSeen(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	name, rows, payloads := unsyncedFile(t)
 	for at := range payloads {
 		damaged := slices.Clone(payloads)
 		damaged[at] ^= 0x80
 		start := 0
-		requireRecovered(t, crash(t, name, damaged), rows, func(i int) bool {
+		requireRecovered(t, crashedCopy(t, name, damaged), rows, func(i int) bool {
 			start = 0
 			for _, r := range rows[:i] {
 				start += len(r.Message.GetPayload())
@@ -257,11 +251,11 @@ func TestEveryDamagedByteIsSeen(t *testing.T) {
 	}
 }
 
-// Power was lost after payloads reached the disk and before their rows did: the
-// tail is cut off, in the last segment and in one that had just been begun.
+// If power is lost after payloads reached the disk but before their rows did, Open truncates these payloads, both in
+// the last segment and in a newly begun one.
 func TestTornTailsAreCutOff(t *testing.T) {
 	name, rows, payloads := unsyncedFile(t)
-	to := crash(t, name, append(slices.Clone(payloads), "of a batch that was not committed"...))
+	to := crashedCopy(t, name, append(slices.Clone(payloads), "of a batch that was not committed"...))
 	next := filepath.Join(PayloadDir(to), "00000002")
 	if err := os.WriteFile(next, []byte("of the same batch"), 0o600); err != nil {
 		t.Fatal(err)
@@ -274,11 +268,10 @@ func TestTornTailsAreCutOff(t *testing.T) {
 	}
 }
 
-// What was synchronised is not looked at when the file is opened: damage there is
-// no crash's, and reads find it.
+// Open does not verify fsynced payloads, which a crash cannot damage. Select reports damage to them.
 func TestDamageOfTheDiskIsTold(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	rows := placed(2)
+	rows := tinyRows(2)
 	d := openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, rows)
 	if err := d.Checkpoint(t.Context()); err != nil {
@@ -299,15 +292,15 @@ func TestDamageOfTheDiskIsTold(t *testing.T) {
 // A batch that was rolled back leaves bytes that the next one writes over.
 func TestRolledBackPayloadsAreWrittenOver(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, small, name)
-	refuse(t, d, 3)
-	rows := placed(6)
+	d := openFile(t, smallLimits, name)
+	refuseInsert(t, d, 3)
+	rows := tinyRows(6)
 	if _, err := d.Insert(t.Context(), rows); err == nil {
 		t.Fatal("no error")
 	}
 	rows = slices.Delete(rows, 3, 4)
 	mustInsert(t, d, rows)
-	requireWhole(t, name, rows)
+	requireNoneLost(t, name, rows)
 	info, err := os.Stat(filepath.Join(PayloadDir(name), "00000001"))
 	if want := int64(8 + 9 + 10 + 12 + 13); err != nil || info.Size() != want {
 		t.Fatalf("segment: %v, %v, want %d bytes", info, err, want)
@@ -317,7 +310,7 @@ func TestRolledBackPayloadsAreWrittenOver(t *testing.T) {
 func TestSegmentsEnd(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 30}, name)
-	rows := placed(8) // of 8 to 15 bytes: 8+9+10+11, 12+13+14, 15
+	rows := tinyRows(8) // bytes per segment: 8+9+10+11, 12+13+14, 15
 	mustInsert(t, d, rows[:6])
 	mustInsert(t, d, rows[6:])
 	for n, want := range map[string]int64{"00000001": 38, "00000002": 39, "00000003": 15} {
@@ -325,21 +318,20 @@ func TestSegmentsEnd(t *testing.T) {
 			t.Errorf("segment %s: %v, %v, want %d bytes", n, info, err, want)
 		}
 	}
-	requireWhole(t, name, rows)
+	requireNoneLost(t, name, rows)
 }
 
-// Rows stay in the order of their places, which recover counts on, whatever is
-// deleted and also if somebody vacuums the file.
+// Database.recover relies on rowids being in the order of segment and offset, even after deletes and a VACUUM.
 func TestRowsStayInTheOrderOfPlaces(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, tiny, name)
-	rows := placed(20)
+	d := openFile(t, tinyLimits, name)
+	rows := tinyRows(20)
 	mustInsert(t, d, rows[:10])
 	mustDelete(t, d, slices.Concat(rows[2:4], rows[8:10]))
 	if _, err := d.writer.ExecContext(t.Context(), "VACUUM"); err != nil {
 		t.Fatal(err)
 	}
-	slices.Reverse(rows[10:]) // by time, not by place
+	slices.Reverse(rows[10:]) // so that timestamp order differs from insert order
 	mustInsert(t, d, rows[10:])
 	places, err := queryInts(t.Context(), d.reader, `SELECT segment * 1000 + "offset" FROM messages ORDER BY rowid`)
 	if err != nil || len(places) != 16 || !slices.IsSorted(places) {
@@ -350,7 +342,7 @@ func TestRowsStayInTheOrderOfPlaces(t *testing.T) {
 func TestCheckpointLeavesNothingToDo(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1}, name)
-	mustInsert(t, d, placed(3))
+	mustInsert(t, d, tinyRows(3))
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -366,12 +358,11 @@ func TestCheckpointLeavesNothingToDo(t *testing.T) {
 	}
 }
 
-// A checkpoint that fails costs no message. It is repeated, and until it works the archive
-// is not ready.
+// A failed checkpoint loses no message. It is retried, and Ready returns its error until it succeeds.
 func TestFailedCheckpointIsRepeated(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1, checkpointBytes: 1, Interval: time.Hour}, name)
-	keeper := d.checkpointer
+	checkpointer := d.checkpointer
 	closed, err := openPool("file:"+name, 1, Options{}.connSettings(name))
 	if err != nil {
 		t.Fatal(err)
@@ -380,7 +371,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.checkpointer = closed
-	rows := placed(3)
+	rows := tinyRows(3)
 	mustInsert(t, d, rows[:1])
 	if err := d.flusher.wait(); err == nil {
 		t.Fatal("flush: no error")
@@ -388,9 +379,9 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	if err := d.Ready(); err == nil || !strings.Contains(err.Error(), "checkpoint") {
 		t.Fatalf("ready: %v, want the checkpoint's error", err)
 	}
-	d.options.checkpointBytes = 1 << 20 // room for more
+	d.options.checkpointBytes = 1 << 20 // or the pending bytes would fail the next insert
 	mustInsert(t, d, rows[1:2])
-	d.checkpointer, d.options.checkpointBytes = keeper, 1
+	d.checkpointer, d.options.checkpointBytes = checkpointer, 1
 	d.flushOnTimer()
 	if err := d.Ready(); err != nil {
 		t.Errorf("ready: %v", err)
@@ -401,7 +392,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	mustInsert(t, d, rows[2:])
 }
 
-// Inserts that are far ahead of a flush wait for its end, or for their context's.
+// If too many bytes are written during a checkpoint, inserts wait until it ends or their context does.
 func TestInsertsWaitForAFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f flusher
@@ -433,19 +424,19 @@ func TestInsertsWaitForAFlush(t *testing.T) {
 		if f.pendingBytes[checkpoint] != 40 || !begin(0) {
 			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.pendingBytes[checkpoint])
 		}
-		refusal := errors.New("no room")
-		f.finish(refusal)
+		jobErr := errors.New("no room")
+		f.finish(jobErr)
 		if err := f.waitForRoom(t.Context(), 41); err != nil {
 			t.Fatalf("a failed checkpoint ends inserts, and there is room: %v", err)
 		}
-		if err := f.waitForRoom(t.Context(), 40); !errors.Is(err, refusal) {
-			t.Fatalf("got %v, want %v", err, refusal)
+		if err := f.waitForRoom(t.Context(), 40); !errors.Is(err, jobErr) {
+			t.Fatalf("got %v, want %v", err, jobErr)
 		}
 	})
 }
 
-// A large batch begins a block and is written around the page cache; the small one
-// behind it is not. After a crash both are whole, and what follows them is cut off.
+// A large batch starts at a block boundary, so that it can bypass the page cache; a small batch need not. After a crash
+// both kinds are intact, and the bytes after the last payload are truncated.
 func TestLargeBatches(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{}, name)
@@ -465,9 +456,9 @@ func TestLargeBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	to := crash(t, name, append(data, make([]byte, 100_000)...))
-	requireWhole(t, to, rows)
-	requireWhole(t, name, rows)
+	to := crashedCopy(t, name, append(data, make([]byte, 100_000)...))
+	requireNoneLost(t, to, rows)
+	requireNoneLost(t, name, rows)
 	if info, err := os.Stat(filepath.Join(PayloadDir(to), "00000001")); err != nil || info.Size() > int64(len(data)) {
 		t.Errorf("the tail: %v, %v, want at most %d bytes", info.Size(), err, len(data))
 	}

@@ -11,9 +11,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// BenchmarkReads measures what is asked for most, of 100,000 rows: a row by its
-// hash, 512 keys behind a key, and the size; and then the delete of 512 rows
-// together with their insert.
+// BenchmarkReads measures the most common reads on 100,000 rows: a row by its hash, the 512 keys after a key, and Size.
+// It also measures deleting and reinserting 512 rows.
 func BenchmarkReads(b *testing.B) {
 	testutil.Slow(b)
 	const n = 100_000

@@ -16,16 +16,17 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// busyWriter is the context of a query in memory. Whenever the query asks it with the connection in use, an
-// insert begins to wait for that. At the next question the insert must be able to end.
+// busyWriter is a context that interleaves inserts with a query of a database in memory. When the query calls Err while
+// it holds the only connection, Err starts an insert, which queues for the connection. The next call of Err waits for
+// that insert, so the query must have released the connection by then.
 type busyWriter struct {
 	context.Context
-	t       *testing.T
-	d       *Database
-	next    func() archive.Row
-	pending chan error
-	inserts int
-	most    int // pages that one turn of the query and one insert have read
+	t         *testing.T
+	d         *Database
+	next      func() archive.Row
+	pending   chan error
+	inserts   int
+	peakPages int // most pages read between two calls of finish
 }
 
 func (w *busyWriter) Err() error {
@@ -55,19 +56,19 @@ func (w *busyWriter) finish() {
 	defer func() { _ = conn.Close() }()
 	must(w.t, conn.Raw(func(c any) error {
 		pages, _, err := c.(sqlite.DBStatus).Status(sqlite.DBStatusCacheHit, true)
-		w.most = max(w.most, pages)
+		w.peakPages = max(w.peakPages, pages)
 		return err
 	}))
 }
 
-// An insert comes at each row that a query reads. It gets the connection at once, and the query returns
-// what was stored when it began. It is not parallel: at each row it would wait for the time slices of other tests.
+// An insert arrives at each row that a query reads, and must get the connection at once. The query still returns what
+// was stored when it began. The test is not parallel, since at each row it would wait for other tests' time slices.
 func TestInsertsBesideQueryInMemory(t *testing.T) {
-	const stored, mostPages = 2000, 100
+	const stored, maxPages = 2000, 100
 	d, model := openFile(t, Options{}, Memory), archive.NewMemory()
 	topictest.Fill(t, 0, stored, d, model)
 	selections := topictest.Selections()
-	delete(selections, "long/forward") // takes more pages by its name alone
+	delete(selections, "long/forward") // its long topic name alone takes too many pages
 	delete(selections, "long/backward")
 	all, err := model.Select(t.Context(), archive.Selection{Limit: 30})
 	must(t, err)
@@ -89,28 +90,29 @@ func TestInsertsBesideQueryInMemory(t *testing.T) {
 
 	number := uint64(len(tied))
 	for _, name := range slices.Sorted(maps.Keys(selections)) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // expires only if the test fails
 		s := selections[name]
 		want, err := model.Select(ctx, s)
 		must(t, err)
 		w := &busyWriter{Context: ctx, t: t, d: d, next: func() archive.Row {
 			number++
 			row := archivetest.Numbered(number, int64(number*7%(stored/3)), 8)
-			row.Topic, row.Message.ContentTopic = "/waku/2/rs/0/0", "/chat/1/room4/proto" // as most selections want
+			row.Topic, row.Message.ContentTopic = "/waku/2/rs/0/0", "/chat/1/room4/proto" // matches most selections
 			_, err := model.Insert(ctx, []archive.Row{row})
 			must(t, err)
 			return row
 		}}
 		w.finish()
-		w.most = 0
+		w.peakPages = 0
 		got, err := d.Select(w, s)
 		w.finish()
 		cancel()
 		if err != nil || !slices.EqualFunc(got, want, func(a, b archive.Row) bool { return a.Key == b.Key && !a.Damaged }) {
 			t.Errorf("%s: %d rows, %v, which differ from the model's %d", name, len(got), err, len(want))
 		}
-		if w.inserts < len(want)-1 || w.most > mostPages {
-			t.Errorf("%s: %d inserts beside %d rows, each after up to %d pages, want at most %d", name, w.inserts, len(want), w.most, mostPages)
+		if w.inserts < len(want)-1 || w.peakPages > maxPages {
+			t.Errorf("%s: %d inserts beside %d rows, each after up to %d pages, want at most %d",
+				name, w.inserts, len(want), w.peakPages, maxPages)
 		}
 	}
 }

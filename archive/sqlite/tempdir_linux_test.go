@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// As in a container with a read-only root, only the archive's directory can be written.
+// A migration must work if only the archive's directory is writable, as in a container with a read-only root.
 func TestMigrationWithoutTempDir(t *testing.T) {
 	const rootVariable, nobody = "MSGPATH_TEST_ROOT", 65534
 	if root := os.Getenv(rootVariable); root != "" {
@@ -31,7 +31,7 @@ func TestMigrationWithoutTempDir(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can change the root directory")
 	}
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	root := t.TempDir()
 	data := filepath.Join(root, "it's data")

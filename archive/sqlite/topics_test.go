@@ -15,7 +15,7 @@ import (
 )
 
 func TestQueryCostsItsPage(t *testing.T) {
-	single(t)
+	skipIfShort(t)
 	t.Parallel()
 	d := openFile(t, Options{}, newName(t))
 	d.reader.SetMaxOpenConns(1)
@@ -52,7 +52,8 @@ func BenchmarkTopics(b *testing.B) {
 	})
 }
 
-// No row is missed or repeated where two steps meet, also among equal timestamps.
+// A search by pubsub topic runs in steps of rowsPerStep rows. It must not miss or repeat a row between
+// two steps, even among equal timestamps.
 func TestSearchInSteps(t *testing.T) {
 	t.Parallel()
 	file, memory, model := openFile(t, Options{}, newName(t)), openFile(t, Options{}, Memory), archive.NewMemory()
@@ -83,7 +84,7 @@ func TestUnreadableTopics(t *testing.T) {
 			d := openFile(t, Options{}, file)
 			mustInsert(t, d, rows)
 			must(t, d.Close())
-			asEarlierRelease(t, file, statements)()
+			execRaw(t, file, statements)()
 			data, err := os.ReadFile(file)
 			must(t, err)
 			const hashType, zeroType, topicType = 12 + 2*32, 8, 13 + 2*len(archivetest.Topic) // serial types in a record's header
@@ -91,7 +92,7 @@ func TestUnreadableTopics(t *testing.T) {
 			if n := bytes.Count(data, header); n != len(rows) {
 				t.Fatalf("found %d records", n)
 			}
-			at := bytes.Index(data, header)   // of the last row: a page fills from its end
+			at := bytes.Index(data, header)   // finds the last row, since a page fills from its end
 			data[at+2], data[at+3] = 127, 127 // both topics together are longer than the record
 			must(t, os.WriteFile(file, data, 0o600))
 

@@ -13,7 +13,6 @@ import (
 	"github.com/msgpath/msgpath/archive/archivetest"
 )
 
-// A row that SQLite refuses in the middle of a batch takes the batch with it.
 func TestRefusedRowStoresNoneOfItsBatch(t *testing.T) {
 	d, err := Open(t.Context(), Memory)
 	if err != nil {
@@ -43,7 +42,7 @@ func TestRefusedRowStoresNoneOfItsBatch(t *testing.T) {
 	}
 }
 
-// A COMMIT that fails may leave its transaction open, in which no other could begin.
+// A failed COMMIT may leave its transaction open. Without a rollback, no later transaction could begin.
 func TestRefusedCommitIsRolledBack(t *testing.T) {
 	d, err := Open(t.Context(), Memory)
 	if err != nil {
@@ -64,9 +63,8 @@ func TestRefusedCommitIsRolledBack(t *testing.T) {
 	}
 }
 
-// Transactions that read first and write then, of two handles at the same time:
-// SQLite refuses that at once, whatever the busy timeout, unless they ask for
-// the write lock when they begin (mattn/go-sqlite3#274).
+// Transactions must take the write lock when they begin. Otherwise, if two handles both read and then write, SQLite
+// fails one at once, whatever the busy timeout (mattn/go-sqlite3#274).
 func TestReadThenWriteIsNotRefused(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	var wait sync.WaitGroup

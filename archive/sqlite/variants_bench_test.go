@@ -16,10 +16,10 @@ import (
 	"github.com/msgpath/msgpath/archive/archivetest"
 )
 
-// inline keeps every payload in its row.
-const inline = 1 << 40
+// alwaysInline, as inlineBytes, keeps every payload in its row.
+const alwaysInline = 1 << 40
 
-// fileVariants are the sizes that a file can be set to, and its two ways to fsync.
+// fileVariants vary the size thresholds and the Sync mode of a file.
 var fileVariants = []struct {
 	name string
 	o    Options
@@ -31,12 +31,11 @@ var fileVariants = []struct {
 	{"segments,fsync=32M", Options{partBytes: checkpointBytes}},
 	{"segments,checkpoint=8M", Options{checkpointBytes: 8 << 20}},
 	{"segments,checkpoint=128M", Options{checkpointBytes: 128 << 20}},
-	{"rows", Options{inlineBytes: inline}},
+	{"rows", Options{inlineBytes: alwaysInline}},
 }
 
-// BenchmarkFileVariants inserts the workload's messages (size=mean65k) or
-// messages of 1 kB into a file, one operation a message, and ends with a
-// checkpoint. Run it with -benchtime=3000x -count=5 or so, on a quiet machine.
+// BenchmarkFileVariants inserts messages of mixed sizes (size=mean65k) or of 1 kB into a file, and then checkpoints.
+// One operation is one message. Run it with about -benchtime=3000x -count=5, on a quiet machine.
 func BenchmarkFileVariants(b *testing.B) {
 	for _, v := range fileVariants {
 		for _, w := range []workload{{32, 0}, {1, 0}, {32, 1000}, {1, 1000}} {
@@ -51,8 +50,8 @@ func BenchmarkFileVariants(b *testing.B) {
 	}
 }
 
-// A workload is how many messages a batch has, and their size in bytes; 0: the
-// benchmark's 10, 50 and 150 kB at 25, 50 and 25 %.
+// A workload is the number of messages per batch, and their size in bytes. Size 0 is a mix: 25 % of 10
+// kB, 50 % of 50 kB and 25 % of 150 kB.
 type workload struct{ batch, size int }
 
 func (w workload) String() string {
@@ -62,7 +61,7 @@ func (w workload) String() string {
 	return fmt.Sprintf("size=%d/batch=%d", w.size, w.batch)
 }
 
-// rows returns n rows of which several share a payload and none a key.
+// rows returns n rows with distinct keys. They share 64 payloads.
 func (w workload) rows(n int) []archive.Row {
 	sizes := []int{10_000, 50_000, 150_000, 50_000}
 	templates := make([]archive.Row, 64)
@@ -92,9 +91,9 @@ func (w workload) run(b *testing.B, d *Database) {
 	for _, r := range rows {
 		payload += int64(len(r.Message.GetPayload()))
 	}
-	ctx := context.WithoutCancel(b.Context()) // as an archive inserts
+	ctx := context.WithoutCancel(b.Context()) // as package archive does
 	syscall.Sync()
-	wrote, used := written(b), cpu(b)
+	wrote, used := bytesWritten(b), cpuTime(b)
 	b.ReportAllocs()
 	b.ResetTimer()
 	for rest := rows; len(rest) > 0; rest = rest[min(w.batch, len(rest)):] {
@@ -107,15 +106,15 @@ func (w workload) run(b *testing.B, d *Database) {
 	}
 	b.StopTimer()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "msg/s")
-	b.ReportMetric(float64((cpu(b)-used).Nanoseconds())/1e3/float64(b.N), "cpu-µs/msg")
-	b.ReportMetric(float64(written(b)-wrote)/float64(payload), "written/payload")
+	b.ReportMetric(float64((cpuTime(b)-used).Nanoseconds())/1e3/float64(b.N), "cpu-µs/msg")
+	b.ReportMetric(float64(bytesWritten(b)-wrote)/float64(payload), "written/payload")
 	if err := d.Close(); err != nil {
 		b.Fatal(err)
 	}
 }
 
-// cpu returns the CPU time of the process, kernel included.
-func cpu(b *testing.B) time.Duration {
+// cpuTime returns the CPU time of the process, kernel included.
+func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)
@@ -123,9 +122,8 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// written returns the bytes that the process has caused to be written to disks,
-// 0 where Linux does not tell.
-func written(b *testing.B) (n int64) {
+// bytesWritten returns how many bytes the process has caused to be written to disks, or 0 without /proc/self/io.
+func bytesWritten(b *testing.B) (n int64) {
 	text, err := os.ReadFile("/proc/self/io")
 	if err != nil {
 		return 0
