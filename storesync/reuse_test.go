@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The left half of a split branch keeps its array. Stale trees in it would keep deleted keys in memory.
+// The left half of a split branch keeps its array. Stale children in that array would keep deleted keys in memory.
 func TestSplitLeavesNothingInTheSpareCapacity(t *testing.T) {
 	full := slices.Repeat([]tree{{numKeys: 1}}, maxChildren)
 	left, _ := insertAt(full, 0, tree{numKeys: 1}, maxChildren, false)

@@ -14,7 +14,7 @@ import (
 
 var sizes = []int{10_000, 100_000, 1_000_000}
 
-// randomKeys returns n keys of consecutive timestamps, in ascending order.
+// randomKeys returns n keys with random hashes and the timestamps 0, 1000, 2000 and so on.
 func randomKeys(n int) []message.Key {
 	random := rand.New(rand.NewPCG(1, 2))
 	keys := make([]message.Key, n)
@@ -35,8 +35,7 @@ func setOf(keys []message.Key) *Set {
 	return s
 }
 
-// BenchmarkFill makes a set of n keys, in ascending order (as messages come) and
-// in none.
+// BenchmarkFill inserts n keys into an empty set, in ascending order (as messages arrive) and in random order.
 func BenchmarkFill(b *testing.B) {
 	testutil.Slow(b)
 	for _, n := range sizes {
@@ -56,8 +55,7 @@ func BenchmarkFill(b *testing.B) {
 	}
 }
 
-// BenchmarkInsertDelete inserts and deletes one key in a set of n others, at its
-// end and anywhere.
+// BenchmarkInsertDelete inserts and deletes one key in a set of n keys, at the end or at scattered positions.
 func BenchmarkInsertDelete(b *testing.B) {
 	for _, n := range sizes {
 		s := setOf(randomKeys(n))
@@ -77,8 +75,7 @@ func BenchmarkInsertDelete(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshot takes a snapshot of a million keys, asks it, and inserts a key
-// after it.
+// BenchmarkSnapshot measures taking a snapshot of a million keys, querying it, and changing the set afterwards.
 func BenchmarkSnapshot(b *testing.B) {
 	const n = 1_000_000
 	s := setOf(randomKeys(n))

@@ -21,8 +21,8 @@ func key(timestamp int64, n int) message.Key {
 	return message.Key{Timestamp: timestamp, Hash: message.Hash{byte(n >> 16), byte(n >> 8), byte(n)}}
 }
 
-// check fails unless s holds exactly the model, and its tree is as it must be.
-func check(t rapid.TB, s *Set, model map[message.Key]bool) {
+// checkSet fails unless s holds exactly the keys of model, and its tree is well formed.
+func checkSet(t rapid.TB, s *Set, model map[message.Key]bool) {
 	t.Helper()
 	keys := slices.Collect(s.Keys())
 	for i, k := range keys {
@@ -51,8 +51,7 @@ func sameKeys(t rapid.TB, got, want []message.Key) {
 	}
 }
 
-// checkTree fails unless all that a tree says of its parts is so, and returns its
-// keys and height.
+// checkTree checks the B+tree invariants of tr and its subtrees, and returns tr's keys and height.
 func checkTree(t rapid.TB, tr *tree) (keys []message.Key, height int) {
 	t.Helper()
 	if tr.size() > tr.capacity() || len(tr.keys) > 0 && len(tr.children) > 0 {
@@ -79,17 +78,17 @@ func checkTree(t rapid.TB, tr *tree) (keys []message.Key, height int) {
 	return keys, height
 }
 
-// kept is a snapshot and what it must hold.
-type kept struct {
+// snapshotCase is a snapshot with its expected contents.
+type snapshotCase struct {
 	*Snapshot
 	keys []message.Key
 	want *negentropy.Vector
 }
 
-// keep takes a snapshot.
-func keep(t rapid.TB, s *Set, model map[message.Key]bool, from, to int64) kept {
+// takeSnapshot takes a snapshot of s, and derives its expected contents from model.
+func takeSnapshot(t rapid.TB, s *Set, model map[message.Key]bool, from, to int64) snapshotCase {
 	t.Helper()
-	k := kept{Snapshot: s.Snapshot(from, to)}
+	k := snapshotCase{Snapshot: s.Snapshot(from, to)}
 	for key := range model {
 		if from <= key.Timestamp && key.Timestamp < to && key.Timestamp >= 0 {
 			k.keys = append(k.keys, key)
@@ -117,9 +116,8 @@ func vector(t rapid.TB, keys []message.Key) *negentropy.Vector {
 	return v
 }
 
-// check fails unless the snapshot holds what it must, and says the same of it as
-// a vector, from one index to another and of one item.
-func (k kept) check(t rapid.TB, from, to int, item negentropy.Item) {
+// check fails unless the snapshot holds k.keys, and agrees with k.want on the index range [from, to) and on Find(item).
+func (k snapshotCase) check(t rapid.TB, from, to int, item negentropy.Item) {
 	t.Helper()
 	sameKeys(t, slices.Collect(k.Keys()), k.keys)
 	if k.Len() != len(k.keys) {
@@ -143,16 +141,16 @@ func TestZeroSet(t *testing.T) {
 	if s.Has(key(0, 0)) || s.Delete(key(0, 0)) {
 		t.Fatal("the zero Set holds a key")
 	}
-	keep(t, &s, nil, math.MinInt64, math.MaxInt64).check(t, 0, 0, negentropy.Item{Timestamp: 1})
-	check(t, &s, nil)
+	takeSnapshot(t, &s, nil, math.MinInt64, math.MaxInt64).check(t, 0, 0, negentropy.Item{Timestamp: 1})
+	checkSet(t, &s, nil)
 }
 
-// isAMap inserts and deletes at random, of few enough keys that many are there
-// already, and takes snapshots, which stay as they are.
-func isAMap(t *rapid.T) {
+// behavesLikeMap applies random inserts and deletes to a Set and a map, and compares them. The key space is small, so
+// that many keys repeat. Snapshots taken along the way must not change.
+func behavesLikeMap(t *rapid.T) {
 	var s Set
 	model := make(map[message.Key]bool)
-	var snapshots []kept
+	var snapshots []snapshotCase
 	timestamp := rapid.SampledFrom([]int64{0, 1, 2, -1, math.MinInt64, math.MaxInt64 - 1, math.MaxInt64})
 	change := func(op func(t *rapid.T, k message.Key)) func(*rapid.T) {
 		return func(t *rapid.T) {
@@ -178,11 +176,11 @@ func isAMap(t *rapid.T) {
 		}),
 		"snapshot": func(t *rapid.T) {
 			from, to := timestamp.Draw(t, "from"), timestamp.Draw(t, "to")
-			snapshots = append(snapshots, keep(t, &s, model, from, to))
+			snapshots = append(snapshots, takeSnapshot(t, &s, model, from, to))
 			snapshots = snapshots[max(len(snapshots)-4, 0):]
 		},
 		"": func(t *rapid.T) {
-			check(t, &s, model)
+			checkSet(t, &s, model)
 			for _, k := range snapshots {
 				from := rapid.IntRange(0, k.Len()).Draw(t, "from")
 				to := rapid.IntRange(from, k.Len()).Draw(t, "to")
@@ -193,13 +191,13 @@ func isAMap(t *rapid.T) {
 	})
 }
 
-func TestSetIsAMap(t *testing.T) { rapid.Check(t, isAMap) }
+func TestSetIsAMap(t *testing.T) { rapid.Check(t, behavesLikeMap) }
 
 func FuzzSetIsAMap(f *testing.F) {
 	for seed := range byte(4) {
 		f.Add(bytes.Repeat([]byte{seed, 3 * seed, 71 * seed, 0, 0, 0, 0, 0}, 500))
 	}
-	f.Fuzz(rapid.MakeFuzz(isAMap))
+	f.Fuzz(rapid.MakeFuzz(behavesLikeMap))
 }
 
 // Inserting a known key and deleting an unknown one change nothing
@@ -219,26 +217,25 @@ func TestRepeatsChangeNothing(t *testing.T) {
 	if s.Insert(a) || s.Delete(b) || fingerprint() != before {
 		t.Fatal("wrong answer, or another fingerprint")
 	}
-	check(t, &s, model)
+	checkSet(t, &s, model)
 	if !s.Insert(b) || fingerprint() == before || !s.Delete(b) || s.Delete(b) || fingerprint() != before {
 		t.Fatal("wrong answer, or fingerprint")
 	}
 	if !s.Delete(a) || s.Delete(a) || fingerprint() != (negentropy.Sum{}).Fingerprint(0) {
 		t.Fatal("wrong answer, or fingerprint")
 	}
-	check(t, &s, nil)
+	checkSet(t, &s, nil)
 }
 
-// leaves returns the number of leaves of a tree.
-func leaves(t *tree) (n int) {
+func countLeaves(t *tree) (n int) {
 	for i := range t.children {
-		n += leaves(&t.children[i])
+		n += countLeaves(&t.children[i])
 	}
 	return max(n, 1)
 }
 
-// Keys in ascending order fill their leaves; deleting most of them joins what is
-// left, and deleting all from the first on leaves nothing.
+// Leaves must not waste memory. Ascending inserts fill them completely, deleting most keys merges them, and deleting
+// all keys leaves no branch.
 func TestLeavesAreUsed(t *testing.T) {
 	var s Set
 	const n = 2 * maxChildren * maxLeafKeys
@@ -247,8 +244,8 @@ func TestLeavesAreUsed(t *testing.T) {
 		s.Insert(key(int64(i), 0))
 		model[key(int64(i), 0)] = true
 	}
-	check(t, &s, model)
-	if got := leaves(&s.partitionFor("").tree); got != 2*maxChildren {
+	checkSet(t, &s, model)
+	if got := countLeaves(&s.partitionFor("").tree); got != 2*maxChildren {
 		t.Errorf("%d leaves for %d full ones", got, 2*maxChildren)
 	}
 	for i := range n {
@@ -257,21 +254,20 @@ func TestLeavesAreUsed(t *testing.T) {
 			delete(model, key(int64(i), 0))
 		}
 	}
-	check(t, &s, model)
-	if got := leaves(&s.partitionFor("").tree); got > len(model)/(maxLeafKeys*3/8)+1 {
+	checkSet(t, &s, model)
+	if got := countLeaves(&s.partitionFor("").tree); got > len(model)/(maxLeafKeys*3/8)+1 {
 		t.Errorf("%d leaves for %d keys", got, s.Len())
 	}
 	for i := range n {
 		s.Delete(key(int64(i), 0))
 	}
-	check(t, &s, nil)
+	checkSet(t, &s, nil)
 	if s.partitionFor("").tree.children != nil {
 		t.Error("an empty set is a branch")
 	}
 }
 
-// Keys in descending order, all after the end of one full leaf, do not take a leaf
-// each.
+// Keys that are inserted in descending order, just after the end of a full leaf, must not each get a new leaf.
 func TestDescendingBehindAFullLeaf(t *testing.T) {
 	var s Set
 	model := make(map[message.Key]bool)
@@ -285,14 +281,14 @@ func TestDescendingBehindAFullLeaf(t *testing.T) {
 	for n := 5000; n > 0; n-- {
 		insert(key(3*maxLeafKeys-1, n))
 	}
-	check(t, &s, model)
-	if got := leaves(&s.partitionFor("").tree); got > 10+2*5000/maxLeafKeys+2 {
+	checkSet(t, &s, model)
+	if got := countLeaves(&s.partitionFor("").tree); got > 10+2*5000/maxLeafKeys+2 {
 		t.Errorf("%d leaves for %d keys", got, s.Len())
 	}
 }
 
-// The first tree of a branch can come to hold keys below its low, which must not
-// remain so once it has one to its left.
+// A branch ignores the separator key (tree.low) of its first child, so that child can get keys below it. When a merge
+// gives the child a left sibling, the separator must be corrected, or lookups would miss those keys.
 func TestJoinedBranches(t *testing.T) {
 	var s Set
 	model := make(map[message.Key]bool)
@@ -315,7 +311,7 @@ func TestJoinedBranches(t *testing.T) {
 	}
 	remove(5, maxChildren)
 	remove(maxChildren+5, 2*maxChildren)
-	check(t, &s, model)
+	checkSet(t, &s, model)
 	if s.partitionFor("").tree.children[0].children != nil {
 		t.Error("the branches were not joined")
 	}
@@ -330,14 +326,14 @@ func TestKeysWhileTheBodyChangesTheSet(t *testing.T) {
 	for k := range s.Keys() {
 		got = append(got, k)
 		s.Delete(k)
-		s.Insert(key(k.Timestamp-1, 1)) // behind the loop
+		s.Insert(key(k.Timestamp-1, 1)) // at a position that the loop has passed
 	}
 	if len(got) != 1000 || !slices.IsSortedFunc(got, message.Key.Compare) || s.Len() != 1000 {
 		t.Fatalf("got %d keys, sorted %v; %d left", len(got), slices.IsSortedFunc(got, message.Key.Compare), s.Len())
 	}
 }
 
-// Keys that stay are yielded, once and in order, beside others that come and go.
+// While goroutines insert and delete other keys, Keys yields each untouched key once and in order.
 func TestKeysBesideChange(t *testing.T) {
 	const stay = 2000
 	var s Set
@@ -394,7 +390,7 @@ func TestAdd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	check(t, &s, map[message.Key]bool{{Timestamp: 7, Hash: message.Blake3.Sum("topic", m)}: true})
+	checkSet(t, &s, map[message.Key]bool{{Timestamp: 7, Hash: message.Blake3.Sum("topic", m)}: true})
 	if counters.Enabled {
 		got := counters.Load(counts)
 		if len(got) != 1 || got[0].Site != locktest.SiteName(siteStoresync) || got[0].Hashes != 2 || got[0].HashedBytes != 12 {

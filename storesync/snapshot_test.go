@@ -12,8 +12,7 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// Snapshots of a window that are taken and read by some while others insert and
-// delete: each is one state of the set, and stays that.
+// A snapshot that is taken and read during concurrent writes shows one state of the set, and never changes.
 func TestSnapshotsBesideChange(t *testing.T) {
 	const window = 4000
 	var s Set
@@ -54,9 +53,8 @@ func TestSnapshotsBesideChange(t *testing.T) {
 	checkTree(t, &s.partitionFor("").tree)
 }
 
-// checkState fails unless all that a snapshot says is of one state, twice: each of
-// the even timestamps from <= t < to below 8000, and at most two keys of either
-// writer.
+// checkState reads s twice, and fails unless all its methods agree on one state. That state must have each even
+// timestamp in [from, to) below 8000, and at most four other keys: two for each writer.
 func checkState(t *testing.T, s *Snapshot, from, to int64) {
 	t.Helper()
 	first := slices.Collect(s.Keys())
@@ -81,7 +79,7 @@ func checkState(t *testing.T, s *Snapshot, from, to int64) {
 	}
 }
 
-// A snapshot is a set of its own: an index outside it is not one of a neighbour.
+// An index outside a snapshot must panic, although the underlying tree has a key at that position.
 func TestIndexOutsideASnapshot(t *testing.T) {
 	s := setOf(randomKeys(1000))
 	snapshot := s.Snapshot(100_000, 200_000)
@@ -106,7 +104,7 @@ func TestIndexOutsideASnapshot(t *testing.T) {
 	}
 }
 
-// A loop over keys can end early, in any leaf.
+// A loop over Keys can break in any leaf.
 func TestKeysEndEarly(t *testing.T) {
 	keys := randomKeys(1000)
 	s := setOf(keys)
@@ -121,8 +119,7 @@ func TestKeysEndEarly(t *testing.T) {
 	}
 }
 
-// allocated returns what f allocates, in bytes.
-func allocated(f func()) float64 {
+func allocatedBytes(f func()) float64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
@@ -130,13 +127,13 @@ func allocated(f func()) float64 {
 	return float64(after.TotalAlloc - before.TotalAlloc)
 }
 
-// What a key costs to insert, and so at most what it takes: little more than its
-// 40 bytes in ascending order. A snapshot costs a few leaves and branches.
+// Ascending inserts allocate little more than the 40 bytes of each key, which also bounds the set's memory. An insert
+// after a snapshot copies only a few tree nodes.
 func TestMemory(t *testing.T) {
 	const n = 200_000
 	keys := randomKeys(n)
 	var s *Set
-	if got := allocated(func() { s = setOf(keys) }) / n; got > 45 { // 41.4, and 50 with one more word for each key
+	if got := allocatedBytes(func() { s = setOf(keys) }) / n; got > 45 { // measured: 41.4; 50 if a key grows by a word
 		t.Errorf("in ascending order: %.1f bytes a key", got)
 	}
 	if got := testing.AllocsPerRun(1000, func() {
@@ -162,7 +159,7 @@ func TestMemory(t *testing.T) {
 		t.Errorf("to take a snapshot and insert a key: %v allocations", got)
 	}
 	rand.New(rand.NewPCG(3, 4)).Shuffle(n, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	if got := allocated(func() { s = setOf(keys) }) / n; got > 65 { // 60, and 72 with one more word
+	if got := allocatedBytes(func() { s = setOf(keys) }) / n; got > 65 { // measured: 60; 72 if a key grows by a word
 		t.Errorf("in random order: %.1f bytes a key", got)
 	}
 }

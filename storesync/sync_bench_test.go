@@ -9,14 +9,14 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// BenchmarkSync lets two sets of n ids find d differences, of which each set lacks half,
-// without a network, and reports the rounds and bytes of a session.
+// BenchmarkSync reconciles two sets of n ids without a network, and reports the rounds and bytes of a session. The sets
+// differ in d ids, and each lacks half of those.
 func BenchmarkSync(b *testing.B) {
 	testutil.Slow(b)
 	for _, n := range sizes {
 		keys := randomKeys(n)
 		sets := [2]*Set{setOf(keys), setOf(keys)}
-		lacking := 0 // ids that one of the sets lacks, spread evenly
+		lacking := 0 // number of ids deleted so far, at even intervals
 		for _, differences := range []int{0, 1, 100, 10_000} {
 			if differences > n {
 				continue
@@ -36,7 +36,7 @@ func BenchmarkSync(b *testing.B) {
 	}
 }
 
-// BenchmarkTopics reconciles a million keys on several topics with a set that lacks each 1000th.
+// BenchmarkTopics reconciles a million keys on several topics with a set that lacks every 1000th key.
 func BenchmarkTopics(b *testing.B) {
 	testutil.Slow(b)
 	keys := randomKeys(1_000_000)

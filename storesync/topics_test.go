@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// A snapshot of several topics answers as a sorted list of their keys does, in any order of questions.
+// A snapshot of several topics behaves like one sorted list of their keys, whatever the order of the queries.
 func TestSnapshotOfTopics(t *testing.T) {
 	const n, from, to = 3 * maxKeysPerSort, 100_000, 2 * maxKeysPerSort * 1000
 	random := rand.New(rand.NewPCG(5, 6))
@@ -25,7 +25,7 @@ func TestSnapshotOfTopics(t *testing.T) {
 			var want []message.Key
 			var items []negentropy.Item
 			for i, k := range randomKeys(n) {
-				k.Timestamp -= k.Timestamp % 3000 // so that hashes decide too
+				k.Timestamp -= k.Timestamp % 3000 // keys share timestamps, so hashes affect the order too
 				topic := fmt.Sprint(topicOf(i))
 				if s.InsertOn(topic, k); topic == "2" || k.Timestamp < from || k.Timestamp >= to {
 					continue
