@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// Ranges are split by number of items, so that differences that all sit in one
-// millisecond, beside few others, take as few rounds as any.
+// Ranges are split by item count, not by time. So items that are crowded into one millisecond, between two distant
+// outliers, need no extra rounds.
 func TestCrowdedTimestamps(t *testing.T) {
 	const n = 10_000
 	for name, timestamp := range map[string]func(i int) uint64{
@@ -20,9 +20,9 @@ func TestCrowdedTimestamps(t *testing.T) {
 	} {
 		items := make([]Item, n, n+2)
 		for i := range items {
-			items[i] = Item{Timestamp: timestamp(i), ID: named("crowd", i)}
+			items[i] = Item{Timestamp: timestamp(i), ID: idFor("crowd", i)}
 		}
-		items = append(items, Item{Timestamp: 0, ID: named("first", 0)}, Item{Timestamp: 1 << 62, ID: named("last", 0)})
+		items = append(items, Item{Timestamp: 0, ID: idFor("first", 0)}, Item{Timestamp: 1 << 62, ID: idFor("last", 0)})
 		var a, b []Item
 		for i, item := range items {
 			if i%200 != 0 {
@@ -35,14 +35,14 @@ func TestCrowdedTimestamps(t *testing.T) {
 		s := reconcile(t, vector(t, a), vector(t, b), Limits{}, Limits{})
 		sameIDs(t, name, s.Have, minus(a, b))
 		sameIDs(t, name, s.Need, minus(b, a))
-		if s.rounds() > 3 { // each splits twice, and 16^3 buckets hold fewer than 32 items each
+		if s.rounds() > 3 { // a round splits ranges twice, and 16^3 buckets hold fewer than 32 items each
 			t.Errorf("%s: %d rounds", name, s.rounds())
 		}
 	}
 }
 
-// Items that one side refuses are found again by each session, no others, and at
-// no higher cost: a session ends, and remembering refusals is the caller's.
+// If a side refuses to store some items, each later session finds just those again, at the same cost. Remembering
+// refusals is the caller's job.
 func TestRefusedItems(t *testing.T) {
 	shared := numbered(0, 500)
 	a, b := append(numbered(600, 20), shared...), append(numbered(700, 20), shared...)
@@ -65,27 +65,27 @@ func TestRefusedItems(t *testing.T) {
 	}
 }
 
-// transfer returns to with the items of from that have an id of ids, but one.
-func transfer(to, from []Item, ids []message.Hash, but Item) []Item {
-	to = slices.Clone(to)
-	for _, item := range from {
-		if slices.Contains(ids, item.ID) && item != but {
-			to = append(to, item)
+// transfer returns a copy of dst, plus the items of src that ids lists. It leaves out the item skip.
+func transfer(dst, src []Item, ids []message.Hash, skip Item) []Item {
+	dst = slices.Clone(dst)
+	for _, item := range src {
+		if slices.Contains(ids, item.ID) && item != skip {
+			dst = append(dst, item)
 		}
 	}
-	return to
+	return dst
 }
 
-// An empty range, and ranges from a bound to itself, hold nothing.
+// A range that starts and ends at the same bound holds no item, even if an item equals that bound.
 func TestEmptyRanges(t *testing.T) {
 	items := numbered(0, 100)
 	for _, at := range []bound{{}, {Item: Item{Timestamp: 50}}, {Item: items[50], prefixLen: idSize}, infinity} {
 		w := newWriter()
 		w.writeSkip(at)
-		w.writeFingerprint(at, Sum{}.Fingerprint(0)) // equal
-		w.writeIDList(at, nil, 0, 0)                 // answered by none
-		w.writeFingerprint(at, Fingerprint{1})       // differs, answered by none
-		_, r := sides(t, vector(t, nil), vector(t, items), Limits{}, Limits{})
+		w.writeFingerprint(at, Sum{}.Fingerprint(0)) // matches, so it is skipped
+		w.writeIDList(at, nil, 0, 0)                 // answered with an empty id list
+		w.writeFingerprint(at, Fingerprint{1})       // differs; answered with an empty id list
+		_, r := newSides(t, vector(t, nil), vector(t, items), Limits{}, Limits{})
 		got, err := r.Step(w.frame)
 		want := newWriter()
 		want.writeSkip(at)
@@ -97,9 +97,8 @@ func TestEmptyRanges(t *testing.T) {
 	}
 }
 
-// Once each side has what the other had, under the message's own timestamp,
-// nothing is left; under the time of receipt, the same ids go over the wire again
-// in each session, although both fingerprints are equal.
+// Both sides must index a message by its own timestamp: then a session after a transfer finds nothing. If one side used
+// the time of receipt, every session would send the same ids again, although the sets' fingerprints are equal.
 func TestOwnTimestamps(t *testing.T) {
 	a, b := numbered(0, 300), numbered(100, 300)
 	s := reconcile(t, vector(t, a), vector(t, b), Limits{}, Limits{})
@@ -126,8 +125,6 @@ func TestOwnTimestamps(t *testing.T) {
 	}
 }
 
-// A side that reads and makes only small frames finishes a difference far larger
-// than one, in either direction.
 func TestLargeDifferenceInSmallFrames(t *testing.T) {
 	limits := Limits{FrameBytes: MinFrameBytes, PeerFrameBytes: MinFrameBytes, Rounds: 60}
 	items := numbered(0, 5000)

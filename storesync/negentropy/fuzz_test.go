@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// fuzzItems are 100 items on either side, 80 of them shared.
+// fuzzItems returns two sets of about 90 items that mostly overlap.
 func fuzzItems() (a, b []Item) { return numbered(0, 90), append(numbered(10, 90), numbered(0, 1)...) }
 
 func addFrames(f *testing.F) {
@@ -24,9 +24,8 @@ func addFrames(f *testing.F) {
 	}
 }
 
-// FuzzFrame reads any bytes as a frame: its ranges are parts of it and write the
-// same bytes again, and both sides take it without a panic and answer within
-// their limit.
+// FuzzFrame parses arbitrary bytes as a frame. Its ranges must encode to the same bytes again. Neither side of a
+// session may panic on the frame, or answer with more than FrameBytes.
 func FuzzFrame(f *testing.F) {
 	addFrames(f)
 	a, b := fuzzItems()
@@ -35,7 +34,7 @@ func FuzzFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		input := bytes.Clone(frame)
 		checkRanges(t, input)
-		i, r := sides(t, va, vb, limits, limits)
+		i, r := newSides(t, va, vb, limits, limits)
 		if _, err := i.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +57,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// checkRanges reads a frame to its end or first error.
+// checkRanges checks that the ranges of frame, up to the first malformed one, encode to the same bytes.
 func checkRanges(t *testing.T, frame []byte) {
 	r := reader{frame: frame, limits: Limits{}.withDefaults()}
 	v, err := r.readVersion()
@@ -84,7 +83,7 @@ func checkRanges(t *testing.T, frame []byte) {
 		if s.end.Compare(last.Item) < 0 {
 			t.Fatalf("bound %v after %v", s.end, last)
 		}
-		if s.end.Timestamp == Infinity && frame[from] != 0 { // a sum past the end is written as 0
+		if s.end.Timestamp == Infinity && frame[from] != 0 { // an overflowing delta is re-encoded as 0
 			return
 		}
 		if !bytes.Equal(w.frame, frame[:r.off]) {
@@ -93,8 +92,7 @@ func checkRanges(t *testing.T, frame []byte) {
 	}
 }
 
-// FuzzSession changes what one side sends, as the input says: the good side
-// answers or refuses, and the session ends.
+// FuzzSession corrupts the frames of one side. The other side must answer or fail, and the session must end.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{}, false)
 	f.Add([]byte{0, 3, 1, 1, 9, 0xff, 2, 40, 0, 3, 0, 7}, true)
@@ -104,7 +102,7 @@ func FuzzSession(f *testing.F) {
 	va, vb := vector(f, a), vector(f, b)
 	f.Fuzz(func(t *testing.T, script []byte, fromInitiator bool) {
 		limits := Limits{FrameBytes: MinFrameBytes, Need: 1000, Rounds: 20}
-		i, r := sides(t, va, vb, limits, limits)
+		i, r := newSides(t, va, vb, limits, limits)
 		frame, err := i.Start()
 		for rounds := 0; frame != nil && err == nil; rounds++ {
 			if rounds > limits.Rounds {
@@ -128,8 +126,7 @@ func FuzzSession(f *testing.F) {
 	})
 }
 
-// mutate changes a frame by the first three bytes of the script, and returns the
-// rest: what to do, where, and with what.
+// mutate corrupts a copy of frame. It consumes three bytes of script: the operation, the position and the operand.
 func mutate(frame, script []byte) (changed, rest []byte) {
 	if len(script) < 3 {
 		return frame, nil
@@ -137,7 +134,7 @@ func mutate(frame, script []byte) (changed, rest []byte) {
 	at, with := int(script[1])*len(frame)/256, script[2]
 	changed = bytes.Clone(frame)
 	switch script[0] % 5 {
-	case 0: // nothing
+	case 0: // no change
 	case 1:
 		changed[at] ^= with
 	case 2:

@@ -26,10 +26,10 @@ func TestLimitsValidate(t *testing.T) {
 	}
 }
 
-// Each limit on a peer lets one less than it and itself pass, and one more not.
+// Each limit on a peer's frame accepts limit-1 and limit, and rejects limit+1.
 func TestLimits(t *testing.T) {
 	const limit = 10
-	ids := func(lists ...int) []byte { // lists of foreign ids
+	ids := func(lists ...int) []byte { // a frame with lists of unknown ids, of these lengths
 		w := newWriter()
 		for i, n := range lists {
 			w.writeIDList(bound{Item: Item{Timestamp: uint64(100 + i)}}, vector(t, numbered(1000*(i+1), n)), 0, n)
@@ -56,7 +56,7 @@ func TestLimits(t *testing.T) {
 		{"ids in need", Limits{Need: limit}, func(n int) []byte { return ids(n-4, 4) }, true},
 	} {
 		for _, n := range []int{limit - 1, limit, limit + 1} {
-			responder, initiator := bothSides(t, c.frame(n), c.limits)
+			responder, initiator := stepBothSides(t, c.frame(n), c.limits)
 			if want := n > limit; errors.Is(initiator, ErrLimit) != want || errors.Is(responder, ErrLimit) != (want && !c.initiatorOnly) {
 				t.Errorf("%d %s, limit %d: responder %v, initiator %v", n, c.name, limit, responder, initiator)
 			}
@@ -67,17 +67,16 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// A responder answers as many frames as it may; an initiator, as many as it may
-// without an end.
+// Each side accepts Limits.Rounds frames and then fails, so a peer cannot keep a session going for ever.
 func TestRounds(t *testing.T) {
 	const limit = 10
 	v := vector(t, numbered(0, 40))
-	i, r := sides(t, v, v, Limits{Rounds: limit}, Limits{Rounds: limit})
+	i, r := newSides(t, v, v, Limits{Rounds: limit}, Limits{Rounds: limit})
 	if _, err := i.Start(); err != nil {
 		t.Fatal(err)
 	}
 	w := newWriter()
-	w.writeFingerprint(infinity, Fingerprint{1}) // differs each time
+	w.writeFingerprint(infinity, Fingerprint{1}) // never matches, so the session never ends
 	for round := 1; round <= limit+1; round++ {
 		out, errR := r.Step(w.frame)
 		_, diff, errI := i.Step(w.frame)
@@ -96,7 +95,7 @@ func TestRounds(t *testing.T) {
 // Each id is reported once, however often the peer names it.
 func TestReportedOnce(t *testing.T) {
 	own, foreign := numbered(0, 3), numbered(50, 2)
-	i, _ := sides(t, vector(t, own), vector(t, nil), Limits{Need: 2}, Limits{})
+	i, _ := newSides(t, vector(t, own), vector(t, nil), Limits{Need: 2}, Limits{})
 	if _, err := i.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -115,9 +114,8 @@ func TestReportedOnce(t *testing.T) {
 	}
 }
 
-// A step that fails reports nothing.
 func TestNoDiffWithAnError(t *testing.T) {
-	i, _ := sides(t, vector(t, numbered(0, 3)), vector(t, nil), Limits{}, Limits{})
+	i, _ := newSides(t, vector(t, numbered(0, 3)), vector(t, nil), Limits{}, Limits{})
 	if _, err := i.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -128,31 +126,31 @@ func TestNoDiffWithAnError(t *testing.T) {
 	}
 }
 
-// A full frame keeps, in the fingerprint that ends it, a range of which the peer
-// said that it has nothing.
+// A full frame ends with one fingerprint of the remaining items. If the peer has no items in the range that did not
+// fit, that fingerprint must cover the range too. Otherwise it could match although the sets differ.
 func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
-	const groups, each = 13, 40
+	const groups, perGroup = 13, 40
 	var items []Item
 	for g := range groups {
-		for k := range each {
-			items = append(items, Item{Timestamp: uint64(g), ID: named("group", g*each+k)})
+		for k := range perGroup {
+			items = append(items, Item{Timestamp: uint64(g), ID: idFor("group", g*perGroup+k)})
 		}
 	}
 	set := vector(t, items)
 	for _, theirs := range []struct {
-		name string
-		of   Fingerprint
-		from int // first item of the last fingerprint
+		name        string
+		fingerprint Fingerprint
+		from        int // index of the first item that the final fingerprint must cover
 	}{
-		{"none", Sum{}.Fingerprint(0), 12 * each},
-		{"others", Fingerprint{1}, groups * each},
+		{"none", Sum{}.Fingerprint(0), 12 * perGroup},
+		{"others", Fingerprint{1}, groups * perGroup},
 	} {
 		w := newWriter()
 		for g := 1; g < groups; g++ {
 			w.writeFingerprint(bound{Item: Item{Timestamp: uint64(g)}}, Fingerprint{1})
 		}
-		w.writeFingerprint(infinity, theirs.of)
-		_, r := sides(t, set, set, Limits{}, Limits{FrameBytes: MinFrameBytes})
+		w.writeFingerprint(infinity, theirs.fingerprint)
+		_, r := newSides(t, set, set, Limits{}, Limits{FrameBytes: MinFrameBytes})
 		out, err := r.Step(w.frame)
 		if err != nil {
 			t.Fatal(err)
@@ -174,11 +172,10 @@ func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
 	}
 }
 
-// Sets of which the last bucket is on one side only, and of which the frames of
-// both sides end just before it: with a fingerprint of too little, its items
-// would not be found.
+// Only one side has the items of the last bucket, and a frame fills up just before that bucket. If the frame's final
+// fingerprint left the bucket out, its items would never be found.
 func TestLastRangeDoesNotFit(t *testing.T) {
-	const perPart, parts = 32, 16 // of each of 16 buckets
+	const perPart, parts = 32, 16 // each of the 16 buckets has 16 parts of 32 items
 	for wide := 116; wide < 126; wide++ {
 		for middle := range 4 {
 			var a, b []Item
@@ -186,14 +183,14 @@ func TestLastRangeDoesNotFit(t *testing.T) {
 			for i := range perPart * parts * numBuckets {
 				bucket, part := i/(perPart*parts), i/perPart%parts
 				gap := uint64(1)
-				switch n := (bucket-3)*parts + part; { // sets how long the bounds are
+				switch n := (bucket-3)*parts + part; { // larger gaps make the encoded bounds longer
 				case n >= 0 && n < wide:
 					gap = 1000
 				case n >= wide && n < wide+middle:
 					gap = 100
 				}
 				now += gap
-				item := Item{Timestamp: now, ID: named("part", i)}
+				item := Item{Timestamp: now, ID: idFor("part", i)}
 				a = append(a, item)
 				last := i%(perPart*parts) == perPart*parts-1
 				if bucket < 3 || bucket < 15 && !last {

@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// BenchmarkSession reconciles two sets of one million items, of which 10,000,
-// scattered, are on one side only, with and without a limit on frames.
+// BenchmarkSession reconciles two sets of a million items with 10,000 scattered differences, with and
+// without a limit on the frame size.
 func BenchmarkSession(b *testing.B) {
 	testutil.Slow(b)
 	const n, differences = 1_000_000, 10_000
@@ -55,7 +55,6 @@ func BenchmarkSession(b *testing.B) {
 	}
 }
 
-// BenchmarkFingerprint sums the ids of one million items.
 func BenchmarkFingerprint(b *testing.B) {
 	v := vector(b, numbered(0, 1_000_000))
 	for b.Loop() {

@@ -15,17 +15,15 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// named returns the id that is the digest of prefix and i.
-func named(prefix string, i int) message.Hash {
+func idFor(prefix string, i int) message.Hash {
 	return sha256.Sum256(fmt.Appendf(nil, "%s%d", prefix, i))
 }
 
-// numbered returns items of consecutive timestamps from start on, of which the
-// ids are named by the timestamps.
+// numbered returns n items with consecutive timestamps from start on. Each id is derived from the timestamp.
 func numbered(start, n int) []Item {
 	items := make([]Item, n)
 	for i := range items {
-		items[i] = Item{Timestamp: uint64(start + i), ID: named("item", start+i)}
+		items[i] = Item{Timestamp: uint64(start + i), ID: idFor("item", start+i)}
 	}
 	return items
 }
@@ -39,7 +37,7 @@ func vector(t rapid.TB, items []Item) *Vector {
 	return v
 }
 
-func sides(t rapid.TB, a, b Set, limitsA, limitsB Limits) (*Initiator, *Responder) {
+func newSides(t rapid.TB, a, b Set, limitsA, limitsB Limits) (*Initiator, *Responder) {
 	t.Helper()
 	i, err := NewInitiator(a, limitsA)
 	if err != nil {
@@ -52,8 +50,7 @@ func sides(t rapid.TB, a, b Set, limitsA, limitsB Limits) (*Initiator, *Responde
 	return i, r
 }
 
-// transcript is a whole session: its frames, those of the initiator first, and
-// all that was found.
+// transcript records a session: the frames, alternating from initiator and responder, and the differences found.
 type transcript struct {
 	frames [][]byte
 	Diff
@@ -69,12 +66,12 @@ func (s transcript) bytes() (total, longest int) {
 	return total, longest
 }
 
-// reconcile runs a session to its end, which the limits on rounds bound; and the
-// same with snapshots of a storesync.Set, which must be equal to the byte.
+// reconcile runs a session between a and b; Limits.Rounds ensures that it ends. It then repeats the session with
+// snapshots of a storesync.Set, which must produce identical frames.
 func reconcile(t rapid.TB, a, b *Vector, limitsA, limitsB Limits) transcript {
 	t.Helper()
 	s := run(t, a, b, limitsA, limitsB)
-	for _, v := range []*Vector{a, b} { // what a message.Key cannot be
+	for _, v := range []*Vector{a, b} { // a snapshot cannot hold timestamps of MaxInt64 or more
 		if n := v.Len(); n > 0 && v.At(n-1).Timestamp >= math.MaxInt64 {
 			return s
 		}
@@ -86,15 +83,15 @@ func reconcile(t rapid.TB, a, b *Vector, limitsA, limitsB Limits) transcript {
 	return s
 }
 
-// snapshot makes a set of another kind; see SetSnapshot.
+// snapshot returns a storesync.Snapshot of the items.
 var snapshot func([]Item) Set
 
-// SetSnapshot gives the tests a set that they cannot import.
+// SetSnapshot lets snapshot_test.go set snapshot. Importing storesync here would be an import cycle.
 func SetSnapshot(f func([]Item) Set) { snapshot = f }
 
 func run(t rapid.TB, a, b Set, limitsA, limitsB Limits) transcript {
 	t.Helper()
-	i, r := sides(t, a, b, limitsA, limitsB)
+	i, r := newSides(t, a, b, limitsA, limitsB)
 	var s transcript
 	frame, err := i.Start()
 	for frame != nil && err == nil {
@@ -136,7 +133,7 @@ func minus(a, b []Item) []message.Hash {
 	return sortedIDs(ids)
 }
 
-// sameIDs fails unless got holds each id of want, which is sorted, once.
+// sameIDs fails unless got is a permutation of want, which must be sorted.
 func sameIDs(t rapid.TB, what string, got, want []message.Hash) {
 	t.Helper()
 	if !slices.Equal(sortedIDs(got), want) {
@@ -158,7 +155,7 @@ func drawItems(t *rapid.T) (a, b []Item) {
 	item := func() Item {
 		n++
 		id := sha256.Sum256(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, seed), n))
-		it := Item{Timestamp: binary.BigEndian.Uint64(id[:]) >> (n % 60)} // of all sizes
+		it := Item{Timestamp: binary.BigEndian.Uint64(id[:]) >> (n % 60)} // the shift varies the magnitude
 		if it.Timestamp == Infinity {
 			it.Timestamp--
 		}
@@ -166,7 +163,7 @@ func drawItems(t *rapid.T) (a, b []Item) {
 			it.Timestamp = timestamps[int(id[8])%len(timestamps)]
 		}
 		clear(id[:prefix])
-		binary.BigEndian.PutUint32(id[28:], uint32(n)) // unique
+		binary.BigEndian.PutUint32(id[28:], uint32(n)) // makes the id unique
 		it.ID = id
 		return it
 	}
@@ -183,8 +180,7 @@ func drawItems(t *rapid.T) (a, b []Item) {
 	return a, b
 }
 
-// Two sides find exactly what the other lacks, each once, whatever limits each
-// has on its frames, and no frame exceeds its limit.
+// A session reports exactly the ids that only one side has, each once, and no frame exceeds its sender's FrameBytes.
 func TestDifference(t *testing.T) {
 	frameBytes := rapid.SampledFrom([]int{0, MinFrameBytes, MinFrameBytes + 1, 3 * MinFrameBytes})
 	rapid.Check(t, func(t *rapid.T) {
@@ -205,7 +201,7 @@ func TestDifference(t *testing.T) {
 
 func TestOrderOfCalls(t *testing.T) {
 	v := vector(t, numbered(0, 3))
-	i, r := sides(t, v, v, Limits{}, Limits{})
+	i, r := newSides(t, v, v, Limits{}, Limits{})
 	if _, _, err := i.Step([]byte{versionByte}); err == nil {
 		t.Error("an initiator took a step before it started")
 	}
@@ -228,10 +224,10 @@ func TestOrderOfCalls(t *testing.T) {
 	}
 }
 
-// A session is over after an error, and keeps it.
+// After an error, each further Step returns the same error.
 func TestErrorStays(t *testing.T) {
 	v := vector(t, nil)
-	i, r := sides(t, v, v, Limits{}, Limits{})
+	i, r := newSides(t, v, v, Limits{}, Limits{})
 	good, err := i.Start()
 	if err != nil {
 		t.Fatal(err)
@@ -249,11 +245,11 @@ func TestErrorStays(t *testing.T) {
 func TestVersions(t *testing.T) {
 	v := vector(t, numbered(0, 3))
 	for b := range 256 {
-		i, r := sides(t, v, v, Limits{}, Limits{})
+		i, r := newSides(t, v, v, Limits{}, Limits{})
 		if _, err := i.Start(); err != nil {
 			t.Fatal(err)
 		}
-		frame := []byte{byte(b), 0xff} // of another version, what follows means nothing
+		frame := []byte{byte(b), 0xff} // the malformed body must be ignored if the version is unknown
 		if b == versionByte {
 			frame = frame[:1]
 		}

@@ -8,9 +8,8 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// Each session of the tests is held with snapshots too. This package imports
-// storesync, which the tests inside negentropy cannot: they would import
-// themselves.
+// init lets the helper reconcile repeat its sessions with storesync snapshots. Only this external test package can
+// import storesync without an import cycle.
 func init() {
 	negentropy.SetSnapshot(func(items []negentropy.Item) negentropy.Set {
 		var s storesync.Set

@@ -8,12 +8,11 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
-// Whole sessions as text: each frame, its ranges by their ends, and what was
-// found.
+// TestTrace compares whole sessions with golden files, which list each frame's ranges and count the differences.
 func TestTrace(t *testing.T) {
 	sameTime := func(prefix string, n int) (items []Item) {
 		for i := range n {
-			items = append(items, Item{Timestamp: 7, ID: named(prefix, i)})
+			items = append(items, Item{Timestamp: 7, ID: idFor(prefix, i)})
 		}
 		return items
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// reference is the file of the reference implementation's sessions.
+// reference holds the sessions that were recorded from the reference implementation of Negentropy.
 type reference struct {
 	Cases     []referenceCase
 	Malformed []struct{ Name, Hex, Error, Reply string }
@@ -93,8 +93,7 @@ func readReference(t testing.TB) reference {
 	return r
 }
 
-// items returns both sets. Where the file leaves them out, they are as its README
-// says.
+// items returns both sets. The JSON file omits large sets, which items generates as the file's README describes.
 func (c referenceCase) items() (client, server []Item) {
 	for _, i := range c.Client {
 		client = append(client, Item(i))
@@ -105,7 +104,7 @@ func (c referenceCase) items() (client, server []Item) {
 	switch {
 	case strings.HasPrefix(c.Name, "1000-"):
 		for i := range 1000 {
-			item := Item{Timestamp: uint64(1000 + i), ID: named("msg", i)}
+			item := Item{Timestamp: uint64(1000 + i), ID: idFor("msg", i)}
 			if i%5 != 0 {
 				client = append(client, item)
 			}
@@ -115,7 +114,7 @@ func (c referenceCase) items() (client, server []Item) {
 		}
 	case strings.Contains(c.Name, "5000-same-ts"):
 		for i := range max(c.ClientCount, c.ServerCount) {
-			item := Item{Timestamp: 1, ID: named("big", i)}
+			item := Item{Timestamp: 1, ID: idFor("big", i)}
 			if i < c.ClientCount {
 				client = append(client, item)
 			}
@@ -127,7 +126,7 @@ func (c referenceCase) items() (client, server []Item) {
 	return client, server
 }
 
-// Every frame of both sides is the reference's, and so is what is found.
+// Both sides send the same frames, and find the same differences, as the reference implementation.
 func TestTranscripts(t *testing.T) {
 	for _, c := range readReference(t).Cases {
 		t.Run(c.Name, func(t *testing.T) {
@@ -143,7 +142,7 @@ func TestTranscripts(t *testing.T) {
 			}
 			checkReferenceIDs(t, "have", s.Have, c.ExpectedHave)
 			checkReferenceIDs(t, "need", s.Need, c.ExpectedNeed)
-			if c.Name != "same-ids-shifted-timestamps" { // items differ, ids do not
+			if c.Name != "same-ids-shifted-timestamps" { // in that case the items differ, but their ids do not
 				sameIDs(t, "have", s.Have, minus(client, server))
 				sameIDs(t, "need", s.Need, minus(server, client))
 			}
@@ -191,8 +190,7 @@ func checkReferenceIDs(t *testing.T, what string, got []message.Hash, want refer
 	}
 }
 
-// A responder answers the reference's malformed frames, or refuses them, as the
-// reference does.
+// A responder answers or rejects each malformed frame as the reference implementation does.
 func TestReferenceMalformed(t *testing.T) {
 	for _, m := range readReference(t).Malformed {
 		t.Run(m.Name, func(t *testing.T) {
@@ -200,7 +198,7 @@ func TestReferenceMalformed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, r := sides(t, vector(t, nil), vector(t, numbered(0, 40)), Limits{}, Limits{})
+			_, r := newSides(t, vector(t, nil), vector(t, numbered(0, 40)), Limits{}, Limits{})
 			out, err := r.Step(frame)
 			if m.Error != "" {
 				wantMalformed(t, err)

@@ -23,12 +23,11 @@ func wantMalformed(t testing.TB, err error) {
 	}
 }
 
-// bothSides returns what a responder and an initiator with 40 items say to a
-// frame.
-func bothSides(t testing.TB, frame []byte, limits Limits) (responder, initiator error) {
+// stepBothSides passes frame to a responder and an initiator with 40 items each, and returns their errors.
+func stepBothSides(t testing.TB, frame []byte, limits Limits) (responder, initiator error) {
 	t.Helper()
 	v := vector(t, numbered(0, 40))
-	i, r := sides(t, v, v, limits, limits)
+	i, r := newSides(t, v, v, limits, limits)
 	if _, err := i.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +63,7 @@ func TestMalformed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			responder, initiator := bothSides(t, frame, Limits{})
+			responder, initiator := stepBothSides(t, frame, Limits{})
 			for side, err := range map[string]error{"responder": responder, "initiator": initiator} {
 				wantMalformed(t, err)
 				if want := "negentropy: read frame: malformed frame: " + c.want; err == nil || err.Error() != want {
@@ -75,12 +74,12 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// A count is checked against the frame before anything of its size is made.
+// The number of ids that a frame claims is checked before any allocation, or a tiny frame could exhaust memory.
 func TestClaimsAllocateNothing(t *testing.T) {
 	v := vector(t, nil)
 	for _, n := range []uint64{1 << 21, 1 << 40, math.MaxUint64} {
 		frame := appendVarint([]byte{versionByte, 0, 0, byte(modeIDList)}, n)
-		i, r := sides(t, v, v, Limits{}, Limits{})
+		i, r := newSides(t, v, v, Limits{}, Limits{})
 		if _, err := i.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +90,7 @@ func TestClaimsAllocateNothing(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		wantMalformed(t, errR)
 		wantMalformed(t, errI)
-		if got := after.TotalAlloc - before.TotalAlloc; got > 1<<20 { // half a byte for each id of the smallest claim
+		if got := after.TotalAlloc - before.TotalAlloc; got > 1<<20 { // half a byte per id for the smallest n
 			t.Errorf("%d ids claimed: %d bytes allocated", n, got)
 		}
 	}
@@ -144,7 +143,7 @@ func TestVarint(t *testing.T) {
 	})
 }
 
-// Timestamps up to the last and infinity survive the wire, each after each.
+// Sequences of bounds survive delta encoding, including the largest timestamp and infinity.
 func TestBounds(t *testing.T) {
 	id := message.Hash{1, 2, 3}
 	bounds := []bound{
@@ -170,7 +169,7 @@ func TestBounds(t *testing.T) {
 			}
 		}
 	}
-	// A sum past the last timestamp is infinity.
+	// A delta that overflows the timestamp is read as infinity.
 	r := reader{frame: []byte("\x61\x02\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x00\x00"), off: 1, limits: Limits{}.withDefaults()}
 	for _, want := range []uint64{1, Infinity} {
 		if got, err := r.readRange(); err != nil || got.end.Timestamp != want {
@@ -205,7 +204,7 @@ func TestMinimalBound(t *testing.T) {
 	}
 }
 
-// A fingerprint against its definition, in big numbers; and sums of parts.
+// Fingerprints match their definition, computed with math/big, also if the sum is built with Merge or Remove.
 func TestFingerprint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, _ := drawItems(t)
