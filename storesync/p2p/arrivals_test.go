@@ -11,11 +11,12 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
+// A peer that connects gets catch-up sessions, on a schedule that depends on each session's result.
 func TestArrivals(t *testing.T) {
 	const second = time.Second
 	for name, c := range map[string]struct {
 		session func(a *arrivals) sessionResult
-		want    []time.Duration // from the connection to each session in the first 5 minutes
+		want    []time.Duration // start of each session in the 5 minutes after the peer connects
 	}{
 		"again when the last missed messages have settled": {
 			func(*arrivals) sessionResult {
@@ -54,10 +55,10 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
-// Each peer has its turn before any has a second one.
+// Each peer is chosen once before any peer is chosen again.
 func TestPeersTakeTurns(t *testing.T) {
 	peers := []peer.ID{"a", "b", "c", "d", "e", "f", "g", "h"}
-	s := offline(t, newShelf(), Options{Peers: func() []peer.ID { return peers }})
+	s := pipeSyncer(t, newStore(), Options{Peers: func() []peer.ID { return peers }})
 	for range 3 {
 		var chosen []peer.ID
 		for range peers {
@@ -70,19 +71,20 @@ func TestPeersTakeTurns(t *testing.T) {
 	}
 }
 
-// One round fills a peer that only answers, and is not spent on peers without a shared topic.
+// One round of sessions sends all messages to an empty peer that never initiates. The round must not
+// end at a peer that shares no topic.
 func TestRoundFillsPeer(t *testing.T) {
-	a := start(t, shelfOf(0, 50).join(topic), Options{})
-	empty := start(t, newShelf().join(topic), Options{Ask: 10})
+	a := start(t, storeOf(0, 50).join(topic), Options{})
+	empty := start(t, newStore().join(topic), Options{Ask: 10})
 	p2ptest.Connect(t, a.host, empty.host)
 	peers := []peer.ID{empty.host.ID()}
 	for range 4 {
-		other := start(t, newShelf().join("other"), Options{})
+		other := start(t, newStore().join("other"), Options{})
 		p2ptest.Connect(t, a.host, other.host)
 		peers = append(peers, other.host.ID())
 	}
 	a.opts.Peers = func() []peer.ID { return peers }
 	a.awaitingTurn = map[peer.ID]bool{peers[1]: true}
 	a.runRound(p2ptest.Deadline(t))
-	same(t, a.shelf, empty.shelf)
+	expectSame(t, a.memStore, empty.memStore)
 }

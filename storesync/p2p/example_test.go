@@ -20,20 +20,20 @@ const topic = "/waku/2/rs/0/0"
 
 var siteExample = counters.NewSite("p2ptest.example")
 
-// A shelf keeps messages in a map.
-type shelf struct {
+// A memStore keeps messages in a map.
+type memStore struct {
 	mu       sync.Mutex
 	messages map[message.Hash]*pb.WakuMessage
 	syncer   *p2p.Syncer
 }
 
-func (s *shelf) put(m *pb.WakuMessage) {
+func (s *memStore) put(m *pb.WakuMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.messages[message.Blake3.Sum(topic, m)] = m
 }
 
-func (s *shelf) store() p2p.Store {
+func (s *memStore) store() p2p.Store {
 	return p2p.Store{
 		Snapshot: func(from, to int64) (negentropy.Set, error) {
 			s.mu.Lock()
@@ -62,27 +62,27 @@ func (s *shelf) store() p2p.Store {
 				return err
 			}
 			s.put(m)
-			s.syncer.Stored(env, nil) // committed
+			s.syncer.Stored(env, nil) // reports that the message is committed
 			return nil
 		},
 	}
 }
 
-// Two stores that lack one message each hold the same after a session.
+// Two stores each lack one message. After a session, both hold the same messages.
 func Example() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	var shelves [2]*shelf
+	var stores [2]*memStore
 	var nodes [2]peer.AddrInfo
 	var running sync.WaitGroup
-	for i := range shelves {
+	for i := range stores {
 		h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))
 		if err != nil {
 			fmt.Println(err)
 			return
 		}
 		defer h.Close()
-		s := &shelf{messages: make(map[message.Hash]*pb.WakuMessage)}
+		s := &memStore{messages: make(map[message.Hash]*pb.WakuMessage)}
 		s.put(&pb.WakuMessage{Payload: fmt.Appendf(nil, "of node %d", i), ContentTopic: "/example/1/x/plain", Timestamp: proto.Int64(1700000000000000000)})
 		if s.syncer, err = p2p.New(h, s.store(), p2p.Options{}); err != nil {
 			fmt.Println(err)
@@ -90,18 +90,18 @@ func Example() {
 		}
 		running.Go(func() { _ = s.syncer.Run(ctx) })
 		<-s.syncer.Ready()
-		shelves[i], nodes[i] = s, peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}
+		stores[i], nodes[i] = s, peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}
 		if i == 1 {
 			if err := h.Connect(ctx, nodes[0]); err != nil {
 				fmt.Println(err)
 			}
 		}
 	}
-	r, err := shelves[1].syncer.Sync(ctx, nodes[0].ID)
+	r, err := stores[1].syncer.Sync(ctx, nodes[0].ID)
 	fmt.Println("needed:", r.Need, "received:", r.Received, "sent:", r.Served, "error:", err)
 	cancel()
 	running.Wait()
-	fmt.Println("messages:", len(shelves[0].messages), "and", len(shelves[1].messages))
+	fmt.Println("messages:", len(stores[0].messages), "and", len(stores[1].messages))
 	// Output:
 	// needed: 1 received: 1 sent: 1 error: <nil>
 	// messages: 2 and 2

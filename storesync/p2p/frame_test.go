@@ -16,7 +16,7 @@ import (
 
 func TestTerms(t *testing.T) {
 	for _, want := range []terms{
-		wide(),
+		defaultTerms(),
 		{version: version, hash: "blake3", frame: MinFrameBytes, message: 1, batch: 1, rounds: 1},
 		{version: version, hash: strings.Repeat("x", 100), from: 5, to: math.MaxInt64, frame: math.MaxInt32, message: 7, batch: 8, rounds: 9},
 	} {
@@ -24,10 +24,10 @@ func TestTerms(t *testing.T) {
 			t.Errorf("%+v, %v, want %+v", got, err, want)
 		}
 	}
-	if n := kindSize + len(wide().encode()); n > maxHelloBytes {
+	if n := kindSize + len(defaultTerms().encode()); n > maxHelloBytes {
 		t.Errorf("a hello of %d bytes, limit %d", n, maxHelloBytes)
 	}
-	good := wide().encode()
+	good := defaultTerms().encode()
 	for what, body := range map[string][]byte{
 		"version: varints malformed": nil,
 		"too many":                   append(slices.Clone(good), 0),
@@ -53,10 +53,9 @@ func TestMessageFrame(t *testing.T) {
 	}
 }
 
-// FuzzFrame reads any bytes as a frame of each kind: what is read writes the same
-// bytes again.
+// FuzzFrame parses arbitrary bytes as each kind of frame. Whatever parses must encode to the same bytes again.
 func FuzzFrame(f *testing.F) {
-	f.Add(wide().encode())
+	f.Add(defaultTerms().encode())
 	f.Add(slices.Concat(messageFrame(f, topic, numbered(1))...))
 	f.Add(appendIDs(nil, []message.Hash{{1}, {2}}))
 	f.Add([]byte{2})
@@ -83,16 +82,15 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// FuzzSession changes what one side writes, as the input says: both sides end, no
-// claim is left, and what was accepted was asked for and is a message of the other
-// side.
+// FuzzSession corrupts what one side writes. Both sides must finish, leave no message pending, and accept only messages
+// that they lacked and the other side has.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{}, false)
 	f.Add([]byte{0, 3, 1, 1, 9, 0xff, 2, 40, 0, 3, 0, 7}, true)
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 1, 200, 1}, false)
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 4, 5, 1, 2, 2, 2}, true)
 	f.Fuzz(func(t *testing.T, script []byte, answers bool) {
-		synctest.Test(t, func(t *testing.T) { // where to wait for lost bytes takes no time
+		synctest.Test(t, func(t *testing.T) { // in virtual time, waiting for lost bytes costs nothing
 			changed := Began
 			if answers {
 				changed = Answered
@@ -104,20 +102,20 @@ func FuzzSession(f *testing.F) {
 }
 
 func fuzzSession(t *testing.T, script []byte, changed Side, topics []string) {
-	sa, sb := shelfOf(0, 40).join(topics...), shelfOf(20, 60).join(topics...)
+	sa, sb := storeOf(0, 40).join(topics...), storeOf(20, 60).join(topics...)
 	o := Options{FrameBytes: MinFrameBytes, Batch: 8}
-	a, b := offline(t, sa, o), offline(t, sb, o)
+	a, b := pipeSyncer(t, sa, o), pipeSyncer(t, sb, o)
 	change := func(b []byte) []byte { b, script = mutate(b, script); return b }
 	ctx, cancel := context.WithTimeout(t.Context(), defaults.SessionTime)
 	defer cancel()
-	began, answered, _ := converse(ctx, a, b, change, changed)
+	began, answered, _ := syncOverPipe(ctx, a, b, change, changed)
 	for _, s := range []*Syncer{a, b} {
 		stats := s.Stats()
 		if len(s.ledger.pendingSlots) != 0 || stats.Received != stats.Synced+stats.Refused+stats.Failed {
 			t.Errorf("%d claims left, %+v", len(s.ledger.pendingSlots), stats)
 		}
 	}
-	all := shelfOf(0, 60)
+	all := storeOf(0, 60)
 	for _, id := range slices.Concat(sa.accepted(), sb.accepted()) {
 		if all.messages[id] == nil {
 			t.Errorf("accepted %s, which nobody has (%v, %v)", id, began.err, answered.err)
@@ -125,15 +123,14 @@ func fuzzSession(t *testing.T, script []byte, changed Side, topics []string) {
 	}
 }
 
-// mutate changes what is written by the first three bytes of the script, and
-// returns the rest: what to do, where, and with what.
+// mutate corrupts b. It consumes three bytes of script: the operation, the position and the operand.
 func mutate(b, script []byte) (changed, rest []byte) {
 	if len(script) < 3 || len(b) == 0 {
 		return b, script
 	}
 	at, with := int(script[1])*len(b)/256, script[2]
 	switch script[0] % 5 {
-	case 0: // nothing
+	case 0: // no change
 	case 1:
 		b[at] ^= with
 	case 2:

@@ -26,37 +26,37 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// What a peer that answers must not do ends the session with an error that names
-// it, is counted, and shuns the peer; nothing that was not asked for is accepted.
+// If the responder breaks the protocol, the session ends with an error that names the violation. The fault is counted,
+// the peer is shunned (banned for ShunTime), and no unrequested message is accepted.
 func TestHostileAnswers(t *testing.T) {
-	have := shelfOf(0, 5)
+	have := storeOf(0, 5)
 	unwanted := map[string]bool{"another message": true, "unasked message": true, "same hash, other time": true}
 	for name, c := range map[string]struct {
 		play func(w *wire)
 		want string
 	}{
 		"another message": {func(w *wire) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			_ = w.write(kindMessage, messageFrame(t, topic, numbered(99))...)
 		}, "another message"},
 		"another topic": {func(w *wire) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			_ = w.write(kindMessage, messageFrame(t, "/waku/2/rs/0/9", have.messages[have.keys()[0].Hash])...)
 		}, "another message"},
 		"garbage": {func(w *wire) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			_ = w.write(kindMessage, []byte{byte(len(topic))}, []byte(topic), []byte("\xff\xff\xff"))
 		}, "message"},
 		"topic without an end": {func(w *wire) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			_ = w.write(kindMessage, []byte{100, 'a'})
 		}, "topic: 100 bytes wanted"},
 		"unasked message": {func(w *wire) {
-			reconciledGreeting(t, w)
+			answerHello(t, w)
 			_ = w.write(kindMessage, messageFrame(t, topic, numbered(0))...)
 		}, "unasked message"},
 		"endless messages": {func(w *wire) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			for range 1000 {
 				for _, k := range have.keys() {
 					if w.write(kindMessage, messageFrame(t, topic, have.messages[k.Hash])...) != nil || w.flush() != nil {
@@ -83,36 +83,36 @@ func TestHostileAnswers(t *testing.T) {
 		}, "hello"},
 		"wider range": {func(w *wire) {
 			_, _ = w.expect(kindHello, maxHelloBytes)
-			mine := wide()
+			mine := defaultTerms()
 			mine.to = math.MaxInt64
 			_ = w.write(kindHello, mine.encode())
 		}, "range"},
 		"another hash": {func(w *wire) {
 			_, _ = w.expect(kindHello, maxHelloBytes)
-			mine := wide()
+			mine := defaultTerms()
 			mine.hash = "md5"
 			_ = w.write(kindHello, mine.encode())
 		}, "md5"},
 		"malformed Negentropy": {func(w *wire) {
-			reconciledGreeting(t, w)
+			answerHello(t, w)
 			_ = w.write(kindReconcile, []byte{0x61, 0, 0, 3})
 		}, "malformed frame"},
 		"huge claim": {func(w *wire) {
-			reconciledGreeting(t, w)
+			answerHello(t, w)
 			_ = w.write(kindReconcile, []byte{0x61, 0, 0, 2, 0x82, 0x80, 0x80, 0x00})
 		}, "4194304 ids"},
 		"an unknown kind": {func(w *wire) {
-			reconciledGreeting(t, w)
+			answerHello(t, w)
 			_ = w.write(kind(77))
 		}, "kind(77)"},
 		"a malformed absence": {func(w *wire) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			_ = w.write(kindAbsent, []byte{77})
 		}, "absence"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			now := time.Now()
-			a, h := start(t, newShelf(), Options{Now: func() time.Time { return now }}), newHostile(t)
+			a, h := start(t, newStore(), Options{Now: func() time.Time { return now }}), newHostile(t)
 			h.answer(func(w *wire, _ network.Stream) { c.play(w); _ = w.flush(); _, _, _ = w.read(1 << 20) })
 			p2ptest.Connect(t, a.host, h.host)
 			_, err := a.Sync(p2ptest.Deadline(t), h.host.ID())
@@ -141,8 +141,8 @@ func TestHostileAnswers(t *testing.T) {
 	}
 }
 
-// reconciledGreeting plays an honest answerer up to its hello and the first frame.
-func reconciledGreeting(t *testing.T, w *wire) {
+// answerHello acts as an honest responder until it has read the first Negentropy frame.
+func answerHello(t *testing.T, w *wire) {
 	body, err := w.expect(kindHello, maxHelloBytes)
 	if err != nil {
 		return
@@ -151,36 +151,36 @@ func reconciledGreeting(t *testing.T, w *wire) {
 	if err != nil {
 		t.Error(err)
 	}
-	mine := wide()
+	mine := defaultTerms()
 	mine.from, mine.to = theirs.from, theirs.to
 	_ = w.write(kindHello, mine.encode())
 	_, _ = w.expect(kindReconcile, 1<<20)
 }
 
-// A peer that begins is held to the same.
+// An initiator that breaks the protocol is counted and shunned too, and none of its messages is accepted.
 func TestHostileBegins(t *testing.T) {
 	for name, c := range map[string]struct {
 		play  func(w *wire)
 		fault bool
 	}{
 		"no hello":                    {func(w *wire) { _ = w.write(kindWant) }, true},
-		"range that ends first":       {func(w *wire) { b := wide(); b.from, b.to = 5, 4; _ = w.write(kindHello, b.encode()) }, true},
-		"frames too small":            {func(w *wire) { b := wide(); b.frame = 100; _ = w.write(kindHello, b.encode()) }, true},
-		"another version":             {func(w *wire) { b := wide(); b.version = 9; _ = w.write(kindHello, b.encode()) }, false},
-		"a round after a want":        {func(w *wire) { greetAs(t, w); _ = w.write(kindWant); _ = w.write(kindReconcile, []byte{0x61}) }, true},
-		"half an id":                  {func(w *wire) { greetAs(t, w); _ = w.write(kindWant, make([]byte, 40)) }, true},
-		"too many ids":                {func(w *wire) { greetAs(t, w); _ = w.write(kindWant, make([]byte, 32*(defaults.Batch+1))) }, true},
-		"too many ids on offer":       {func(w *wire) { greetAs(t, w); _ = w.write(kindOffer, make([]byte, 32*(defaults.Batch+1))) }, true},
-		"a message that nobody asked": {func(w *wire) { greetAs(t, w); _ = w.write(kindMessage, messageFrame(t, topic, numbered(0))...) }, true},
+		"range that ends first":       {func(w *wire) { b := defaultTerms(); b.from, b.to = 5, 4; _ = w.write(kindHello, b.encode()) }, true},
+		"frames too small":            {func(w *wire) { b := defaultTerms(); b.frame = 100; _ = w.write(kindHello, b.encode()) }, true},
+		"another version":             {func(w *wire) { b := defaultTerms(); b.version = 9; _ = w.write(kindHello, b.encode()) }, false},
+		"a round after a want":        {func(w *wire) { greet(t, w); _ = w.write(kindWant); _ = w.write(kindReconcile, []byte{0x61}) }, true},
+		"half an id":                  {func(w *wire) { greet(t, w); _ = w.write(kindWant, make([]byte, 40)) }, true},
+		"too many ids":                {func(w *wire) { greet(t, w); _ = w.write(kindWant, make([]byte, 32*(defaults.Batch+1))) }, true},
+		"too many ids on offer":       {func(w *wire) { greet(t, w); _ = w.write(kindOffer, make([]byte, 32*(defaults.Batch+1))) }, true},
+		"a message that nobody asked": {func(w *wire) { greet(t, w); _ = w.write(kindMessage, messageFrame(t, topic, numbered(0))...) }, true},
 		"another message than offered": {func(w *wire) {
-			greetAs(t, w)
+			greet(t, w)
 			id := hashOf(numbered(0))
 			_ = w.write(kindOffer, id[:])
 			_, _ = w.expect(kindWant, 1<<16)
 			_ = w.write(kindMessage, messageFrame(t, topic, numbered(1))...)
 		}, true},
 		"a message out of the range": {func(w *wire) {
-			greetAs(t, w)
+			greet(t, w)
 			m := numbered(0)
 			m.Timestamp = proto.Int64(time.Now().Add(time.Hour).UnixNano())
 			id := hashOf(m)
@@ -191,12 +191,12 @@ func TestHostileBegins(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				b, h := start(t, shelfOf(10, 20), Options{}), newHostile(t)
+				b, h := start(t, storeOf(10, 20), Options{}), newHostile(t)
 				w, _ := h.open(b)
 				c.play(w)
 				_ = w.flush()
-				_, _ = io.Copy(io.Discard, w.in) // until the good side ends the stream
-				endSession(t, b)
+				_, _ = io.Copy(io.Discard, w.in) // until b ends the stream
+				waitSessions(t, b)
 				s := b.Stats()
 				if got := s.Sessions[Answered][Faulted] == 1; got != c.fault {
 					t.Errorf("fault %v, want %v: %+v", got, c.fault, s)
@@ -212,8 +212,8 @@ func TestHostileBegins(t *testing.T) {
 	}
 }
 
-// endSession waits until no session of n is on.
-func endSession(t testing.TB, n *node) {
+// waitSessions waits until n has no running session.
+func waitSessions(t testing.TB, n *node) {
 	t.Helper()
 	ended := make(chan struct{})
 	go func() { n.sessions.Wait(); close(ended) }()
@@ -224,13 +224,13 @@ func endSession(t testing.TB, n *node) {
 	}
 }
 
-// A stream that is dropped in the middle of a transfer is nobody's fault, leaves
-// no claim behind, and what is missing comes in the next round (nwaku#3471).
+// A stream that ends during a transfer is not the peer's fault. No message stays claimed (reserved for that session),
+// so the next session fetches the rest (nwaku#3471).
 func TestDroppedStream(t *testing.T) {
-	have := shelfOf(0, 100)
-	a, h, b := start(t, newShelf(), Options{}), newHostile(t), start(t, have, Options{})
+	have := storeOf(0, 100)
+	a, h, b := start(t, newStore(), Options{}), newHostile(t), start(t, have, Options{})
 	h.answer(func(w *wire, s network.Stream) {
-		_, body := reconciled(t, w, have)
+		_, body := answerRounds(t, w, have)
 		ids, err := parseIDs(body, defaults.Batch)
 		if err != nil || len(ids) < 10 {
 			t.Errorf("asked for %d: %v", len(ids), err)
@@ -239,7 +239,7 @@ func TestDroppedStream(t *testing.T) {
 		for _, id := range ids[:10] {
 			_ = w.write(kindMessage, messageFrame(t, topic, have.messages[id])...)
 		}
-		_, _ = w.out.Write([]byte{50, byte(kindMessage), 14}) // and a part of the next
+		_, _ = w.out.Write([]byte{50, byte(kindMessage), 14}) // the start of an eleventh message
 		_ = w.flush()
 		_ = s.CloseWrite()
 	})
@@ -252,20 +252,20 @@ func TestDroppedStream(t *testing.T) {
 		t.Errorf("stats %+v, %d claims left", s, len(a.ledger.pendingSlots))
 	}
 	a.sync(t, b)
-	same(t, a.shelf, b.shelf)
+	expectSame(t, a.memStore, b.memStore)
 }
 
-// Whoever is asked and does not send keeps no message of other peers away: a session
-// beside it does not count as complete, however old the message is.
+// A peer that is asked for a message and stalls must not keep it from this node. A concurrent session with an honest
+// peer skips the message, and so must report More, however old the message is.
 func TestStalledClaim(t *testing.T) {
 	now := time.Now()
 	o := Options{Range: time.Second, Now: func() time.Time { return now }}
-	have := shelfOf(0, 3)                        // of 1970
-	for _, begins := range []bool{true, false} { // whether this side begins the sessions with the honest peer
-		a, h, b := start(t, newShelf(), o), newHostile(t), start(t, shelfOf(0, 3), o)
+	have := storeOf(0, 3)                        // timestamps in 1970, far older than Range
+	for _, begins := range []bool{true, false} { // whether a initiates the sessions with the honest peer b
+		a, h, b := start(t, newStore(), o), newHostile(t), start(t, storeOf(0, 3), o)
 		asked, release := make(chan struct{}), make(chan struct{})
 		h.answer(func(w *wire, s network.Stream) {
-			reconciled(t, w, have)
+			answerRounds(t, w, have)
 			close(asked)
 			<-release
 			_ = s.Reset()
@@ -278,28 +278,27 @@ func TestStalledClaim(t *testing.T) {
 		if !begins {
 			from, to = b, a
 		}
-		if r := from.syncBeside(t, to); r.Received+r.Served != 0 || !r.More {
+		if r := from.syncNoWait(t, to); r.Received+r.Served != 0 || !r.More {
 			t.Errorf("beside the claim: %+v, want nothing, and more to come", r)
 		}
 		close(release)
 		if err := <-stalled; err == nil {
 			t.Error("a session that the peer left worked")
 		}
-		endSession(t, to)
+		waitSessions(t, to)
 		if r := from.sync(t, to); r.More {
 			t.Errorf("after the claim: %+v, want no more", r)
 		}
-		same(t, a.shelf, b.shelf)
+		expectSame(t, a.memStore, b.memStore)
 	}
 }
 
-// A transfer that the peer refuses is retried in the next round, and not taken for
-// done (nwaku#3471).
+// A transfer that the peer declines does not count as done: the next session retries it (nwaku#3471).
 func TestRefusedTransfer(t *testing.T) {
-	have := shelfOf(0, 3)
-	a, h := start(t, newShelf(), Options{}), newHostile(t)
+	have := storeOf(0, 3)
+	a, h := start(t, newStore(), Options{}), newHostile(t)
 	h.answer(func(w *wire, _ network.Stream) {
-		reconciled(t, w, have)
+		answerRounds(t, w, have)
 		_ = w.write(kindDecline, []byte("unwanted peer"))
 		_ = w.flush()
 		_, _, _ = w.read(1 << 10)
@@ -313,10 +312,10 @@ func TestRefusedTransfer(t *testing.T) {
 	}
 }
 
-// Slow peers: whoever does not read, does not answer, or drips bytes, is left
-// when a step has taken too long; the session is over at its own end at the latest.
+// A peer that does not read, does not answer or trickles bytes runs into the timeout for one frame. A peer that always
+// answers just in time runs into SessionTime.
 func TestSlowPeers(t *testing.T) {
-	large := newShelf()
+	large := newStore()
 	for i := range 64 {
 		m := numbered(i)
 		m.Payload = make([]byte, 100_000)
@@ -337,11 +336,11 @@ func TestSlowPeers(t *testing.T) {
 			}
 		}, Options{}, idleTimeout},
 		"is silent after its hello": {func(w *wire, _ duplexPipe) {
-			_ = w.write(kindHello, wide().encode())
+			_ = w.write(kindHello, defaultTerms().encode())
 			_, _ = w.expect(kindHello, maxHelloBytes)
 		}, Options{}, defaults.StepTime},
 		"does not read": {func(w *wire, _ duplexPipe) {
-			_ = w.write(kindHello, wide().encode())
+			_ = w.write(kindHello, defaultTerms().encode())
 			_, _ = w.expect(kindHello, maxHelloBytes)
 			var ids []message.Hash
 			for _, k := range large.keys() {
@@ -351,7 +350,7 @@ func TestSlowPeers(t *testing.T) {
 			_ = w.flush()
 		}, Options{}, defaults.StepTime},
 		"takes for ever": {func(w *wire, _ duplexPipe) {
-			_ = w.write(kindHello, wide().encode())
+			_ = w.write(kindHello, defaultTerms().encode())
 			_, _ = w.expect(kindHello, maxHelloBytes)
 			for {
 				time.Sleep(defaults.StepTime / 2)
@@ -363,7 +362,7 @@ func TestSlowPeers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				syncer := offline(t, large, c.o)
+				syncer := pipeSyncer(t, large, c.o)
 				syncer.helloTimeout = 0
 				near, far := pipe()
 				var playing sync.WaitGroup
@@ -383,19 +382,19 @@ func TestSlowPeers(t *testing.T) {
 	}
 }
 
-// Peers that open a stream and send no frame take no slot from others.
+// Peers that open a stream and send no complete frame take none of the Options.Sessions slots.
 func TestSilentStreams(t *testing.T) {
-	a, b := start(t, newShelf(), Options{}), start(t, shelfOf(0, 3), Options{Sessions: 2})
+	a, b := start(t, newStore(), Options{}), start(t, storeOf(0, 3), Options{Sessions: 2})
 	for range 4 {
 		w, _ := newHostile(t).open(b)
 		_, _ = w.out.Write([]byte{0x80})
 		_ = w.flush()
 	}
-	a.syncBeside(t, b)
-	same(t, a.shelf, b.shelf)
+	a.syncNoWait(t, b)
+	expectSame(t, a.memStore, b.memStore)
 }
 
-// A session that waits for its peer loses its slot to another peer.
+// When all slots are taken, a new session evicts one whose peer is silent.
 func TestSilentSessions(t *testing.T) {
 	r := newRoster(Options{Sessions: 2}.withDefaults())
 	evicted := make(map[peer.ID]error)
@@ -425,21 +424,21 @@ func TestSilentSessions(t *testing.T) {
 	}
 }
 
-// One address cannot take all slots, however many identities it has.
+// One IP address cannot take all session slots, however many peer ids it uses.
 func TestSessionsAreShared(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		b := start(t, newShelf(), Options{Sessions: 2})
+		b := start(t, newStore(), Options{Sessions: 2})
 		crowded, other := net.IPv4(192, 0, 2, 1), net.IPv4(192, 0, 2, 2)
 		for _, from := range []net.IP{crowded, crowded, other} {
 			w, _ := (&hostile{t: t, host: p2ptest.HostAt(t, from)}).open(b)
-			greetAs(t, w)
+			greet(t, w)
 		}
 	})
 
 	r := newRoster(Options{Sessions: 3}.withDefaults())
 	for i, c := range []struct {
 		from     string
-		idle     time.Duration // from now on
+		idle     time.Duration // the session's idle time once it has a slot
 		replaces string
 		declined bool
 	}{
@@ -448,9 +447,9 @@ func TestSessionsAreShared(t *testing.T) {
 		{from: "crowd"},
 		{from: "crowd", declined: true},
 		{from: "other", idle: idleTimeout, replaces: "crowd"},
-		{from: "crowd", declined: true}, // although the other peer is silent
+		{from: "crowd", declined: true}, // although the session from "other" is idle
 		{from: "third", replaces: "other"},
-		{from: "third", declined: true}, // the crowd has only one slot more
+		{from: "third", declined: true}, // "crowd" has only one slot more than "third"
 	} {
 		var replaced string
 		for _, s := range r.sessions {
@@ -467,9 +466,9 @@ func TestSessionsAreShared(t *testing.T) {
 	}
 }
 
-// A session counts as silent if its peer sends just enough to keep it alive.
+// A session counts as idle if its peer sends just enough bytes to keep it alive.
 func TestDrippingSessions(t *testing.T) {
-	for bytes, want := range map[int]bool{2: true, 2 * minBytesPerSecond: false} { // each second
+	for bytes, want := range map[int]bool{2: true, 2 * minBytesPerSecond: false} { // bytes per second: whether idle
 		synctest.Test(t, func(t *testing.T) {
 			near, far := pipe()
 			w := newWire(near, time.Hour, time.Now().Add(time.Hour))
@@ -491,7 +490,7 @@ func TestDrippingSessions(t *testing.T) {
 // A peer cannot flood the log, whatever it asks for and however often a session with it fails.
 func TestWarningsAreSummedUp(t *testing.T) {
 	var log bytes.Buffer
-	n := start(t, newShelf(), Options{
+	n := start(t, newStore(), Options{
 		Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Peers:  func() []peer.ID { return []peer.ID{"not connected"} },
 	})
@@ -499,7 +498,7 @@ func TestWarningsAreSummedUp(t *testing.T) {
 		if h == (message.Hash{}) {
 			return "", nil, errors.New("too many open files")
 		}
-		return topic, new(pb.WakuMessage), nil // without a content topic it cannot be encoded
+		return topic, new(pb.WakuMessage), nil // a message without a content topic cannot be encoded
 	}
 	near, far := pipe()
 	ended := make(chan error, 1)
@@ -507,7 +506,7 @@ func TestWarningsAreSummedUp(t *testing.T) {
 		ended <- (&session{Syncer: n.Syncer, peer: "far"}).runProtocol(p2ptest.Deadline(t), near, Answered)
 	}()
 	w := newWire(far, 20*time.Second, time.Now().Add(20*time.Second))
-	greetAs(t, w)
+	greet(t, w)
 	for range 10 {
 		_ = w.write(kindWant, appendIDs(nil, []message.Hash{{}, {1}}))
 		for range 2 {
@@ -526,13 +525,13 @@ func TestWarningsAreSummedUp(t *testing.T) {
 	}
 }
 
-// What is over the size that the peer takes, and what is not there, is not sent.
+// A request for a missing message, or for one over the peer's size limit, is answered with an absent frame.
 func TestServesNoLargerThanAsked(t *testing.T) {
 	m := numbered(0)
 	m.Payload = make([]byte, 2000)
-	b, h := start(t, newShelf(m, numbered(1)), Options{}), newHostile(t)
+	b, h := start(t, newStore(m, numbered(1)), Options{}), newHostile(t)
 	w, _ := h.open(b)
-	mine := wide()
+	mine := defaultTerms()
 	mine.message = 1000
 	_ = w.write(kindHello, mine.encode())
 	if _, err := w.expect(kindHello, maxHelloBytes); err != nil {
@@ -552,12 +551,11 @@ func TestServesNoLargerThanAsked(t *testing.T) {
 	}
 }
 
-// What a peer asks for is looked for a bounded number of times in a session, be it
-// there or not.
+// ServeMessages also counts lookups that find nothing, or a peer could cause any number of store queries.
 func TestLooksForNoMoreThanServed(t *testing.T) {
-	b, h := start(t, newShelf(), Options{ServeMessages: 100}), newHostile(t)
+	b, h := start(t, newStore(), Options{ServeMessages: 100}), newHostile(t)
 	w, _ := h.open(b)
-	greetAs(t, w)
+	greet(t, w)
 	for batch := range 10 {
 		_ = w.write(kindWant, make([]byte, idSize*defaults.Batch))
 		for i := range defaults.Batch {
@@ -575,8 +573,8 @@ func TestLooksForNoMoreThanServed(t *testing.T) {
 	if _, err := w.expect(kindDone, 10); err != nil {
 		t.Error(err)
 	}
-	endSession(t, b)
-	if n := b.looked; n != 100 || b.Stats().Sessions[Answered][Partial] != 1 {
+	waitSessions(t, b)
+	if n := b.loadCalls; n != 100 || b.Stats().Sessions[Answered][Partial] != 1 {
 		t.Errorf("looked for %d, want 100; %+v", n, b.Stats())
 	}
 }

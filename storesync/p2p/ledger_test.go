@@ -15,7 +15,8 @@ func expectStatus(t *testing.T, l *ledger, p peer.ID, h message.Hash, want statu
 	}
 }
 
-// A claim ends with the store's answer, or with the session that has not accepted the message.
+// A claim reserves a message for the session that asked for it. Until the message arrives, only that session can
+// release the claim. Afterwards, only the store's result (resolve) ends it.
 func TestClaims(t *testing.T) {
 	l := newLedger(Options{}.withDefaults())
 	asked, other := new(Report), new(Report)
@@ -44,7 +45,7 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// The refusals of a peer are bounded. Known ones are still counted when there is no room.
+// The ledger remembers at most Options.Refusals messages per peer. When full, it still counts failures of those.
 func TestRefusalsAreBounded(t *testing.T) {
 	l := newLedger(Options{Refusals: 2}.withDefaults())
 	for i := range byte(4) {

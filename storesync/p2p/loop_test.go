@@ -15,11 +15,10 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// Run's sessions come at Interval, give or take Jitter, and sooner until one has
-// worked.
+// Rounds run every Interval, give or take Jitter. Until one has succeeded, they run every maxStartupInterval.
 func TestLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := offline(t, newShelf(), Options{Interval: time.Minute, Rand: rand.New(rand.NewPCG(1, 1))})
+		s := pipeSyncer(t, newStore(), Options{Interval: time.Minute, Rand: rand.New(rand.NewPCG(1, 1))})
 		ctx, cancel := context.WithCancel(t.Context())
 		var waits []time.Duration
 		last := time.Now()
@@ -47,22 +46,21 @@ func TestLoop(t *testing.T) {
 	})
 }
 
-// Without an Interval, nothing is begun.
+// Without an Interval, the loop begins no session.
 func TestLoopAnswersOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := offline(t, newShelf(), Options{})
+		s := pipeSyncer(t, newStore(), Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 		defer cancel()
 		s.loop(ctx, func(context.Context) bool { t.Error("a session is begun"); return true })
 	})
 }
 
-// Run begins sessions by itself, goes on with a peer for as long as there is more,
-// and passes over one that is shunned.
+// Run begins sessions by itself until it has fetched all messages, and skips a shunned (banned) peer.
 func TestRunSyncs(t *testing.T) {
-	b, h := start(t, shelfOf(0, 50), Options{}), newHostile(t)
+	b, h := start(t, storeOf(0, 50), Options{}), newHostile(t)
 	seen, asked := make(chan struct{}, 100), make(chan struct{}, 1000)
-	s := newShelf()
+	s := newStore()
 	s.accept = func(*message.Envelope) (bool, error) { seen <- struct{}{}; return true, nil }
 	a := start(t, s, Options{
 		Interval: 50 * time.Millisecond, Ask: 20,
@@ -83,49 +81,48 @@ func TestRunSyncs(t *testing.T) {
 	for len(asked) > 0 {
 		<-asked
 	}
-	<-asked // the sessions that brought them are over
+	<-asked // Run is choosing a peer again, so the sessions that fetched the messages are over
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}
-	same(t, a.shelf, b.shelf)
+	expectSame(t, a.memStore, b.memStore)
 	if got := a.Stats().Sessions[Began]; got[Partial] != 2 || got[Completed] == 0 {
 		t.Errorf("sessions %v", got)
 	}
 }
 
-// Sessions in a row are shared among peers: one that always has a little more, as a
-// slow one would, does not keep the others waiting, and the row ends when nobody has
-// more that is taken.
+// A round alternates between peers, so a slow peer that always has more messages cannot starve the others. The round
+// ends once no peer has further messages that the store accepts.
 func TestRowOfSessions(t *testing.T) {
-	a := start(t, newShelf(), Options{Ask: 1, Batch: 1})
-	slow, other, spoiled := start(t, shelfOf(0, 30), Options{}), start(t, shelfOf(100, 103), Options{}), start(t, shelfOf(200, 203), Options{})
-	for _, n := range []*node{slow, other, spoiled} {
+	a := start(t, newStore(), Options{Ask: 1, Batch: 1})
+	slow, other, unwanted := start(t, storeOf(0, 30), Options{}), start(t, storeOf(100, 103), Options{}), start(t, storeOf(200, 203), Options{})
+	for _, n := range []*node{slow, other, unwanted} {
 		p2ptest.Connect(t, a.host, n.host)
 	}
 	peers := []peer.ID{slow.host.ID(), other.host.ID()}
 	a.opts.Peers = func() []peer.ID {
-		endSession(t, slow)
-		endSession(t, other)
+		waitSessions(t, slow)
+		waitSessions(t, other)
 		return peers
 	}
-	if !a.runRound(p2ptest.Deadline(t)) || missing(a.shelf, other.shelf) != 0 ||
+	if !a.runRound(p2ptest.Deadline(t)) || missing(a.memStore, other.memStore) != 0 ||
 		len(a.accepted()) < maxSessionsPerRound-1 {
-		t.Errorf("in one row %d came, and %d of the other peer did not", len(a.accepted()), missing(a.shelf, other.shelf))
+		t.Errorf("in one row %d came, and %d of the other peer did not", len(a.accepted()), missing(a.memStore, other.memStore))
 	}
 	before := a.Stats().Sessions[Began]
 	a.accept = func(*message.Envelope) (bool, error) { return false, ErrRefused }
-	peers = []peer.ID{spoiled.host.ID()}
+	peers = []peer.ID{unwanted.host.ID()}
 	a.runRound(p2ptest.Deadline(t))
 	if got := a.Stats().Sessions[Began]; got[Partial] != before[Partial]+1 {
 		t.Errorf("sessions %v after %v, want one more: nothing was taken", got, before)
 	}
 }
 
-// Without Options.Peers, those connected are asked that speak the protocol.
+// Without Options.Peers, the candidates for a session are the connected peers that speak the protocol.
 func TestCandidates(t *testing.T) {
-	a, b, other := start(t, newShelf(), Options{}), start(t, newShelf(), Options{}), p2ptest.Host(t)
+	a, b, other := start(t, newStore(), Options{}), start(t, newStore(), Options{}), p2ptest.Host(t)
 	p2ptest.Connect(t, a.host, other)
-	a.sync(t, b) // by then the peer has told what it speaks
+	a.sync(t, b) // afterwards a knows b's protocols
 	if got := a.candidates(); len(got) != 1 || got[0] != b.host.ID() {
 		t.Errorf("candidates %v, want %v", got, b.host.ID())
 	}
@@ -134,7 +131,7 @@ func TestCandidates(t *testing.T) {
 func TestLifecycle(t *testing.T) {
 	h := p2ptest.Host(t)
 	t.Run("close before run", func(t *testing.T) {
-		s := newSyncer(t, h, newShelf(), Options{})
+		s := newSyncer(t, h, newStore(), Options{})
 		if err := errors.Join(s.Close(), s.Close()); err != nil {
 			t.Error(err)
 		}
@@ -146,7 +143,7 @@ func TestLifecycle(t *testing.T) {
 		}
 	})
 	t.Run("context ends", func(t *testing.T) {
-		s := newSyncer(t, h, newShelf(), Options{})
+		s := newSyncer(t, h, newStore(), Options{})
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-s.Ready(); cancel() }()
 		if err := s.Run(ctx); err != nil {
@@ -157,9 +154,9 @@ func TestLifecycle(t *testing.T) {
 		}
 	})
 	t.Run("close during a session", func(t *testing.T) {
-		a, far := start(t, newShelf(), Options{}), newHostile(t)
+		a, far := start(t, newStore(), Options{}), newHostile(t)
 		w, _ := far.open(a)
-		greetAs(t, w)
+		greet(t, w)
 		ended := make(chan error, 1)
 		go func() { ended <- a.Close() }()
 		if _, _, err := w.read(10); err == nil {

@@ -10,36 +10,36 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// pair is two Syncers that talk over streams in memory, by a clock of the test.
+// pair is two Syncers that talk over in-memory streams and share a fake clock.
 type pair struct {
 	t       *testing.T
 	now     time.Time
-	shelves [sides]*shelf
+	stores  [sides]*memStore
 	syncers [sides]*Syncer
 }
 
-func newPair(t *testing.T, began, answered *shelf, o Options) *pair {
-	p := &pair{t: t, now: time.Now(), shelves: [sides]*shelf{began, answered}}
+func newPair(t *testing.T, began, answered *memStore, o Options) *pair {
+	p := &pair{t: t, now: time.Now(), stores: [sides]*memStore{began, answered}}
 	o.Range, o.PeerRate, o.Now = time.Hour, 1000, func() time.Time { return p.now }
-	p.syncers = [sides]*Syncer{offline(t, began, o), offline(t, answered, o)}
+	p.syncers = [sides]*Syncer{pipeSyncer(t, began, o), pipeSyncer(t, answered, o)}
 	return p
 }
 
 func (p *pair) sync() Report {
 	p.t.Helper()
-	began, answered, _ := converse(p2ptest.Deadline(p.t), p.syncers[Began], p.syncers[Answered], nil, Began)
+	began, answered, _ := syncOverPipe(p2ptest.Deadline(p.t), p.syncers[Began], p.syncers[Answered], nil, Began)
 	if began.err != nil || answered.err != nil {
 		p.t.Fatal(began.err, answered.err)
 	}
 	return began.Report
 }
 
-// restart gives one side another shelf, and a Syncer that remembers nothing.
-func (p *pair) restart(side Side, s *shelf) {
-	p.shelves[side], p.syncers[side] = s, offline(p.t, s, p.syncers[side].opts)
+// restart replaces one side's Syncer with a new one on the store s.
+func (p *pair) restart(side Side, s *memStore) {
+	p.stores[side], p.syncers[side] = s, pipeSyncer(p.t, s, p.syncers[side].opts)
 }
 
-func (s *shelf) drop(i int) {
+func (s *memStore) drop(i int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := numbered(i)
@@ -47,8 +47,8 @@ func (s *shelf) drop(i int) {
 	s.set.Delete(message.Key{Timestamp: m.GetTimestamp(), Hash: hashOf(m)})
 }
 
-// refuseFrom makes a shelf refuse the messages from a number on.
-func (s *shelf) refuseFrom(i int) {
+// refuseFrom makes s refuse the messages numbered i and above.
+func (s *memStore) refuseFrom(i int) {
 	s.accept = func(env *message.Envelope) (bool, error) {
 		if m, _ := env.Message(siteReceive); m.GetTimestamp() >= numbered(i).GetTimestamp() {
 			return false, ErrRefused
@@ -57,16 +57,16 @@ func (s *shelf) refuseFrom(i int) {
 	}
 }
 
-// Whatever happens to the old messages of either side after a complete session, the next one heals it. That
-// also holds between stores that refuse some of each other's messages, and have stopped comparing those.
+// If either side's old messages change after a complete session, the next session repairs the difference. That holds
+// even if the stores refuse some of each other's messages, and so have stopped comparing old ones.
 func TestOldMessagesConverge(t *testing.T) {
-	const refused = 1000 // and above
+	const refused = 1000 // messages from this number on are refused
 	changes := map[string]func(p *pair, side Side){
-		"a third node brings one": func(p *pair, side Side) { p.shelves[side].put(numbered(500)) },
-		"restored while it runs":  func(p *pair, side Side) { p.shelves[side].drop(7) },
-		"one for another":         func(p *pair, side Side) { p.shelves[side].drop(7); p.shelves[side].put(numbered(500)) },
+		"a third node brings one": func(p *pair, side Side) { p.stores[side].put(numbered(500)) },
+		"restored while it runs":  func(p *pair, side Side) { p.stores[side].drop(7) },
+		"one for another":         func(p *pair, side Side) { p.stores[side].drop(7); p.stores[side].put(numbered(500)) },
 		"restarted empty": func(p *pair, side Side) {
-			s := newShelf().join(topic)
+			s := newStore().join(topic)
 			s.refuseFrom(refused)
 			p.restart(side, s)
 		},
@@ -75,8 +75,8 @@ func TestOldMessagesConverge(t *testing.T) {
 		for side := range sides {
 			for _, differ := range []bool{false, true} {
 				t.Run(fmt.Sprint(name, ", ", side, ", differ ", differ), func(t *testing.T) {
-					p := newPair(t, shelfOf(0, 40).join(topic), shelfOf(30, 100).join(topic), Options{})
-					for i, s := range p.shelves {
+					p := newPair(t, storeOf(0, 40).join(topic), storeOf(30, 100).join(topic), Options{})
+					for i, s := range p.stores {
 						if s.refuseFrom(refused); differ {
 							s.put(numbered(refused + i))
 						}
@@ -90,7 +90,7 @@ func TestOldMessagesConverge(t *testing.T) {
 					change(p, side)
 					p.sync()
 					var below [sides]int
-					for i, s := range p.shelves {
+					for i, s := range p.stores {
 						below[i] = s.set.Snapshot(0, numbered(refused).GetTimestamp()).Len()
 					}
 					if below[Began] != below[Answered] || below[Began] < 100 {
@@ -102,27 +102,27 @@ func TestOldMessagesConverge(t *testing.T) {
 	}
 }
 
-// Old messages that one side refuses are not fetched again when the refusals expire, also while a retention
-// deletes the oldest. They are when that side reconsiders or restarts.
+// Old messages that one side has refused are not fetched again when the refusals expire, even while retention deletes
+// the oldest messages. They are fetched again after that side calls Reconsider or restarts.
 func TestOldRefusalsRest(t *testing.T) {
 	for refuser := range sides {
 		for name, wake := range map[string]func(p *pair){
 			"reconsiders": func(p *pair) { p.syncers[refuser].Reconsider() },
-			"restarts":    func(p *pair) { p.restart(refuser, p.shelves[refuser]) },
+			"restarts":    func(p *pair) { p.restart(refuser, p.stores[refuser]) },
 		} {
 			t.Run(fmt.Sprint(refuser, " ", name), func(t *testing.T) {
-				p := newPair(t, shelfOf(0, 50).join(topic), shelfOf(0, 50).join(topic), Options{})
+				p := newPair(t, storeOf(0, 50).join(topic), storeOf(0, 50).join(topic), Options{})
 				oldest := 0
 				for _, s := range p.syncers {
 					s.store.Oldest = func() message.Key { return message.Key{Timestamp: numbered(oldest).GetTimestamp()} }
 				}
-				p.shelves[refuser].refuseFrom(0)
-				p.shelves[1-refuser].fill(topic, 100, 110)
+				p.stores[refuser].refuseFrom(0)
+				p.stores[1-refuser].fill(topic, 100, 110)
 				for range 3 {
 					p.sync()
 				}
 				for ; oldest < 5; p.now = p.now.Add(defaults.RefusalTTL) {
-					for _, s := range p.shelves {
+					for _, s := range p.stores {
 						s.drop(oldest)
 					}
 					oldest++
@@ -130,21 +130,22 @@ func TestOldRefusalsRest(t *testing.T) {
 						t.Errorf("%+v, want no difference found", r)
 					}
 				}
-				if got := len(p.shelves[refuser].accepted()); got != 10 {
+				if got := len(p.stores[refuser].accepted()); got != 10 {
 					t.Errorf("10 messages were fetched %d times", got)
 				}
-				p.shelves[refuser].accept = nil
+				p.stores[refuser].accept = nil
 				wake(p)
 				p.sync()
-				same(t, p.shelves[Began], p.shelves[Answered])
+				expectSame(t, p.stores[Began], p.stores[Answered])
 			})
 		}
 	}
 }
 
-// An old message is seen to be held by both, though sessions had stopped comparing old ones.
+// An old message is added after sessions have stopped comparing old messages. Store.Compared must
+// still learn when both sides hold it.
 func TestOldMessageIsCompared(t *testing.T) {
-	sa, sb, late := shelfOf(0, 10).join(topic), shelfOf(0, 11).join(topic), numbered(-5)
+	sa, sb, late := storeOf(0, 10).join(topic), storeOf(0, 11).join(topic), numbered(-5)
 	var held bool
 	sa.refuseFrom(10)
 	sa.compared = func(_ context.Context, has func(message.Key) bool) {
@@ -160,33 +161,33 @@ func TestOldMessageIsCompared(t *testing.T) {
 	}
 }
 
-// Messages that the store failed on, however often, come soon after it works again.
+// However often storing a message has failed, the message is fetched soon after the store recovers.
 func TestStoreRecovers(t *testing.T) {
 	for failing := range sides {
-		p := newPair(t, newShelf().join(topic), newShelf().join(topic), Options{Refusals: 5})
-		p.shelves[1-failing].fill(topic, 0, 20)
-		p.shelves[failing].accept = func(*message.Envelope) (bool, error) { return false, errDisk }
+		p := newPair(t, newStore().join(topic), newStore().join(topic), Options{Refusals: 5})
+		p.stores[1-failing].fill(topic, 0, 20)
+		p.stores[failing].accept = func(*message.Envelope) (bool, error) { return false, errDisk }
 		for range 2 * maxFailures {
 			p.sync()
 		}
-		p.shelves[failing].accept = nil
+		p.stores[failing].accept = nil
 		p.now = p.now.Add(minRetryBackoff)
 		p.sync()
-		same(t, p.shelves[Began], p.shelves[Answered])
+		expectSame(t, p.stores[Began], p.stores[Answered])
 	}
 }
 
-// Messages that the peer's store could not read, however often, come soon after it works again.
+// However often the peer has failed to load a message, the message is fetched soon after the peer's store recovers.
 func TestPeerStoreRecovers(t *testing.T) {
 	for failing := range sides {
-		p := newPair(t, newShelf().join(topic), newShelf().join(topic), Options{Refusals: 5})
-		p.shelves[failing].fill(topic, 0, 20).away = errDisk
+		p := newPair(t, newStore().join(topic), newStore().join(topic), Options{Refusals: 5})
+		p.stores[failing].fill(topic, 0, 20).loadErr = errDisk
 		for range 2 * maxFailures {
 			p.sync()
 		}
-		p.shelves[failing].away = nil
+		p.stores[failing].loadErr = nil
 		p.now = p.now.Add(minRetryBackoff)
 		p.sync()
-		same(t, p.shelves[Began], p.shelves[Answered])
+		expectSame(t, p.stores[Began], p.stores[Answered])
 	}
 }

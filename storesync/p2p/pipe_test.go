@@ -14,14 +14,13 @@ type duplexPipe = net.Conn
 // pipe returns a stream without a buffer: a write lasts until the peer has read it.
 func pipe() (near, far duplexPipe) { return net.Pipe() }
 
-// pipeOver returns a stream that takes bytes before they are read, as libp2p's streams do.
+// pipeOver returns a stream over l that buffers writes, as libp2p's streams do.
 func pipeOver(l slowlink.Link) (near, far duplexPipe) {
 	return slowlink.Pipe(slowlink.NewLine(l), slowlink.NewLine(l), nil, nil)
 }
 
-// offline returns a Syncer over a shelf that is not run: its sessions are, over
-// streams in memory.
-func offline(t testing.TB, s *shelf, o Options) *Syncer {
+// pipeSyncer returns a Syncer without a host. Tests do not call its Run, but run its sessions over pipes.
+func pipeSyncer(t testing.TB, s *memStore, o Options) *Syncer {
 	t.Helper()
 	if o.Settle == 0 {
 		o.Settle = time.Nanosecond

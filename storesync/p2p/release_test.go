@@ -13,12 +13,12 @@ import (
 )
 
 // sessionBytes returns all that each side writes in a session, turn by turn.
-func sessionBytes(t *testing.T, a, b *shelf) string {
+func sessionBytes(t *testing.T, a, b *memStore) string {
 	var out strings.Builder
-	synctest.Test(t, func(t *testing.T) { // whose clock always begins at the same time
+	synctest.Test(t, func(t *testing.T) { // the fake clock makes timestamps reproducible
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		began, answered, rec := converse(ctx, offline(t, a, Options{Batch: DefaultBatch}), offline(t, b, Options{Batch: DefaultBatch, ServeMessages: 2}), nil, Began)
+		began, answered, rec := syncOverPipe(ctx, pipeSyncer(t, a, Options{Batch: DefaultBatch}), pipeSyncer(t, b, Options{Batch: DefaultBatch, ServeMessages: 2}), nil, Began)
 		if began.err != nil || answered.err != nil {
 			t.Fatal(began.err, answered.err)
 		}
@@ -29,17 +29,17 @@ func sessionBytes(t *testing.T, a, b *shelf) string {
 	return out.String()
 }
 
-// With a peer that names no topics, either side writes the bytes of release a993f02. That release wrote
-// the file, so -update leaves it alone.
+// With a peer that does not send its topics, each side writes the same bytes as release a993f02. The golden file was
+// recorded from that release, so -update does not rewrite it.
 func TestBytesOfEarlierRelease(t *testing.T) {
 	want, err := os.ReadFile("testdata/a993f02.hex")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for side := range sides {
-		shelves := [sides]*shelf{shelfOf(0, 40), shelfOf(2, 43)}
-		shelves[side].join(topic)
-		if diff := cmp.Diff(string(want), sessionBytes(t, shelves[Began], shelves[Answered])); diff != "" {
+		stores := [sides]*memStore{storeOf(0, 40), storeOf(2, 43)}
+		stores[side].join(topic)
+		if diff := cmp.Diff(string(want), sessionBytes(t, stores[Began], stores[Answered])); diff != "" {
 			t.Errorf("topics on the side that %v (-want +got):\n%s", side, diff)
 		}
 	}

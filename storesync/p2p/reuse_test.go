@@ -13,14 +13,15 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A store may keep the Envelopes that it accepts. With the copying decoder too, their bytes are those of the frame.
+// A store may keep the Envelopes that it accepts. Envelope.Bytes aliases the frame with either decoder, so a frame's
+// buffer must not be reused.
 func TestAcceptedMessagesOutlastLaterFrames(t *testing.T) {
 	const messages = 10
 	for _, decoder := range []message.Decoder{message.Copying, message.Aliasing} {
 		var kept []*message.Envelope
-		p := newPair(t, newShelf(), shelfOf(0, messages), Options{})
+		p := newPair(t, newStore(), storeOf(0, messages), Options{})
 		p.syncers[Began].opts.Format.Decoder = decoder
-		p.shelves[Began].accept = func(env *message.Envelope) (bool, error) {
+		p.stores[Began].accept = func(env *message.Envelope) (bool, error) {
 			kept = append(kept, env)
 			return true, nil
 		}
@@ -36,12 +37,12 @@ func TestAcceptedMessagesOutlastLaterFrames(t *testing.T) {
 	}
 }
 
-// A store keeps the name of the topic for long, also of a message that it has copied out of a padded frame.
+// A store may copy a message out of a padded frame but keep the topic string. That string must not pin the frame.
 func TestTopicDoesNotKeepItsFrame(t *testing.T) {
 	var name string
 	var frame weak.Pointer[byte]
-	p := newPair(t, newShelf(), shelfOf(0, 1), Options{})
-	p.shelves[Began].accept = func(env *message.Envelope) (bool, error) {
+	p := newPair(t, newStore(), storeOf(0, 1), Options{})
+	p.stores[Began].accept = func(env *message.Envelope) (bool, error) {
 		name, frame = env.Topic(), weak.Make(&env.Bytes()[0])
 		return false, ErrRefused
 	}
@@ -51,11 +52,11 @@ func TestTopicDoesNotKeepItsFrame(t *testing.T) {
 	}
 }
 
-// A store may return the same slice of topics each time, in its own order.
+// A store may return the same slice of topics each time, so a session must not sort it in place.
 func TestSessionLeavesTheStoresTopics(t *testing.T) {
 	want := []string{"c", "b", "a"}
 	topics, shown := slices.Clone(want), slices.Clone(want)
-	p := newPair(t, newShelf().join(topics...), newShelf(), Options{})
+	p := newPair(t, newStore().join(topics...), newStore(), Options{})
 	p.syncers[Began].store.Shown = func(peer.ID) []string { return shown }
 	p.sync()
 	if !slices.Equal(topics, want) || !slices.Equal(shown, want) {
@@ -63,7 +64,7 @@ func TestSessionLeavesTheStoresTopics(t *testing.T) {
 	}
 }
 
-// The session's marks still need all of the store's topics.
+// scope.shared must not filter in place: the session still needs the full list of the store's topics.
 func TestSharedLeavesItsArgument(t *testing.T) {
 	topics := []string{"a", "b"}
 	if got := newScope(0, mark{}, []string{"b"}).shared(topics); !slices.Equal(got, []string{"b"}) || !slices.Equal(topics, []string{"a", "b"}) {
@@ -71,11 +72,11 @@ func TestSharedLeavesItsArgument(t *testing.T) {
 	}
 }
 
-// Options.Peers may return the same slice each time. Each of its peers has a turn in every round.
+// Options.Peers may return the same slice each time. If choosePeer changed it, peers would lose their turn.
 func TestChoosingLeavesTheCallersPeers(t *testing.T) {
 	want := []peer.ID{"a", "b", "c"}
 	peers := slices.Clone(want)
-	s := offline(t, newShelf(), Options{Peers: func() []peer.ID { return peers }})
+	s := pipeSyncer(t, newStore(), Options{Peers: func() []peer.ID { return peers }})
 	for round := range 3 {
 		var chosen []peer.ID
 		for range want {

@@ -16,12 +16,12 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// Only topics that both sides name are compared, whatever else they store, and only their
-// messages count as held by both.
+// A session compares only the topics that both sides have joined, whatever else they store. Store.Compared reports only
+// messages on those topics as held by both.
 func TestSharedTopics(t *testing.T) {
 	var held []string
-	sa := newShelf().join("both", "a").fill("both", 0, 60).fill("a", 0, 50).fill("left", 0, 50)
-	sb := newShelf().join("both", "left").fill("both", 40, 100).fill("a", 0, 70).fill("left", 0, 70)
+	sa := newStore().join("both", "a").fill("both", 0, 60).fill("a", 0, 50).fill("left", 0, 50)
+	sb := newStore().join("both", "left").fill("both", 40, 100).fill("a", 0, 70).fill("left", 0, 70)
 	sa.compared = func(_ context.Context, has func(message.Key) bool) {
 		held = nil
 		for k := range sa.set.Keys() {
@@ -53,14 +53,14 @@ func TestSharedTopics(t *testing.T) {
 	}
 }
 
-// As many topics as a scope holds are named. A side with more compares everything when it begins.
+// A scope frame lists up to maxTopics topics. An initiator with more topics compares its whole store instead.
 func TestManyTopics(t *testing.T) {
 	topics := make([]string, maxTopics+1)
 	for i := range topics {
 		topics[i] = fmt.Sprint("topic ", i)
 	}
-	sa := newShelf().join(topics[:maxTopics]...)
-	sb := newShelf().join(topics...).fill(topics[0], 0, 3).fill(topics[maxTopics-1], 0, 3).fill(topics[maxTopics], 0, 3)
+	sa := newStore().join(topics[:maxTopics]...)
+	sb := newStore().join(topics...).fill(topics[0], 0, 3).fill(topics[maxTopics-1], 0, 3).fill(topics[maxTopics], 0, 3)
 	a, b := start(t, sa, Options{}), start(t, sb, Options{})
 	if r := a.sync(t, b); r.Need != 6 || len(sa.keys()) != 6 {
 		t.Errorf("%+v, want 6 fetched", r)
@@ -76,7 +76,7 @@ func TestHostileScopes(t *testing.T) {
 	for name, c := range map[string]struct {
 		scope  []byte
 		want   string
-		answer bool // it is wrong only in an answer
+		answer bool // the scope is invalid only if the responder sends it
 	}{
 		"half a topic":       {named(topic)[:len(named(topic))-1], "topic: 8 bytes wanted", false},
 		"half a mark":        {[]byte{0, 0, 0, 1}, "digest", false},
@@ -85,7 +85,7 @@ func TestHostileScopes(t *testing.T) {
 		"a topic not named":  {named(topic, "other"), "2 topics, of which 1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, h := start(t, shelfOf(0, 3).join(topic), Options{}), newHostile(t)
+			a, h := start(t, storeOf(0, 3).join(topic), Options{}), newHostile(t)
 			h.host.SetStreamHandler(TopicsID, func(s network.Stream) {
 				defer s.Close()
 				w := newWire(s, 20*time.Second, time.Now().Add(20*time.Second))
@@ -108,20 +108,20 @@ func TestHostileScopes(t *testing.T) {
 				t.Fatal(err)
 			}
 			w := newWire(s, 20*time.Second, time.Now().Add(20*time.Second))
-			_ = w.write(kindHello, wide().encode())
+			_ = w.write(kindHello, defaultTerms().encode())
 			_ = w.write(kindScope, c.scope)
 			_ = w.flush()
 			_, _ = io.Copy(io.Discard, w.in)
-			if endSession(t, a); !a.roster.shunned(other.ID()) {
+			if waitSessions(t, a); !a.roster.shunned(other.ID()) {
 				t.Errorf("in a question: the peer is not shunned; %+v", a.Stats())
 			}
 		})
 	}
 }
 
-// A message that the peer has filed under a shared topic, and that is on another one, reaches no store.
+// A message on an unshared topic does not reach the store, even if the peer has indexed it under a shared topic.
 func TestMessageOutsideTheScope(t *testing.T) {
-	sa, sb, m := newShelf().join("both", "a"), newShelf().join("both"), on("a", 0)
+	sa, sb, m := newStore().join("both", "a"), newStore().join("both"), numberedOn("a", 0)
 	sb.set.InsertOn("both", message.Key{Timestamp: m.GetTimestamp(), Hash: hashOf(m)})
 	sb.put(m)
 	if r := start(t, sa, Options{}).sync(t, start(t, sb, Options{})); r.Refused != 1 || len(sa.accepted()) > 0 {

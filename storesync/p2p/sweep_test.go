@@ -10,21 +10,22 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// A peer that names no topics has ten times as many messages on another topic as refusals are remembered.
-// Those of the shared topic all come, whoever begins, and then the others are fetched no more.
+// A peer of an earlier release does not send its topics, and has 10 times Options.Refusals messages on an unwanted
+// topic. A sweep compares one time window after another. It must fetch all messages of the shared topic, whichever side
+// initiates, and then stop fetching the unwanted ones.
 func TestSweep(t *testing.T) {
 	const messages, every = 2000, 20
 	for by := range sides {
 		t.Run(fmt.Sprint(by), func(t *testing.T) {
-			var shelves [sides]*shelf
-			mine, old := newShelf().join("both"), newShelf()
+			var stores [sides]*memStore
+			mine, old := newStore().join("both"), newStore()
 			for i := range messages {
-				if old.put(on("other", i)); i%every == 0 {
-					old.put(on("both", i))
+				if old.put(numberedOn("other", i)); i%every == 0 {
+					old.put(numberedOn("both", i))
 				}
 			}
-			shelves[by], shelves[1-by] = mine, old
-			p := newPair(t, shelves[Began], shelves[Answered], Options{Refusals: messages / 10, Batch: 8})
+			stores[by], stores[1-by] = mine, old
+			p := newPair(t, stores[Began], stores[Answered], Options{Refusals: messages / 10, Batch: 8})
 			sweep := func() {
 				t.Helper()
 				for sessions := 0; p.sync().More; sessions++ {
@@ -45,21 +46,21 @@ func TestSweep(t *testing.T) {
 				t.Errorf("%d were fetched again", again)
 			}
 
-			// A side that answers cannot widen the range: the peer has to start over.
+			// A responder cannot widen the compared range, so the initiator has to restart.
 			if by == Answered {
 				p.restart(Began, old)
 			}
 			mine.join("both", "other")
 			p.syncers[by].Reconsider()
 			sweep()
-			same(t, mine, old)
+			expectSame(t, mine, old)
 		})
 	}
 }
 
 // An old message that this side gets after a sweep reaches the peer.
 func TestSweepBeginsAgain(t *testing.T) {
-	mine, old := newShelf().join("both"), newShelf().fill("other", 0, 100)
+	mine, old := newStore().join("both"), newStore().fill("other", 0, 100)
 	p := newPair(t, mine, old, Options{Refusals: 20, Batch: 1})
 	for i := range 2 {
 		for p.sync().More {
@@ -67,14 +68,13 @@ func TestSweepBeginsAgain(t *testing.T) {
 		if got := old.count("both"); got != i {
 			t.Errorf("the peer has %d messages, want %d", got, i)
 		}
-		mine.put(on("both", i))
+		mine.put(numberedOn("both", i))
 	}
 }
 
-// A peer that names no topics cannot say that it has lost its store. It is compared in full on a new
-// connection.
+// A peer of an earlier release cannot report that it has lost messages. So after a reconnect, all are compared.
 func TestEarlierReleaseIsRefilled(t *testing.T) {
-	sa, sb := shelfOf(0, 10).join(topic), shelfOf(0, 10).fill("other", 0, 3)
+	sa, sb := storeOf(0, 10).join(topic), storeOf(0, 10).fill("other", 0, 3)
 	a, b := start(t, sa, Options{Range: 1}), start(t, sb, Options{})
 	a.sync(t, b)
 	if r := a.sync(t, b); r.Need > 0 {
@@ -93,11 +93,12 @@ func TestEarlierReleaseIsRefilled(t *testing.T) {
 	}
 }
 
-// A peer that names no topics is offered only those that it is shown, unless it holds others too.
+// A peer that does not send its topics is offered only messages on the topics of Store.Shown. If it already holds many
+// messages on a hidden topic, those must not stall the sync.
 func TestShown(t *testing.T) {
 	for _, held := range []int{0, 3000} {
-		mine := newShelf().join("both", "hidden").fill("hidden", 0, 3000).fill("both", 4000, 4005)
-		old := newShelf().fill("hidden", 0, held).fill("both", 4005, 4010)
+		mine := newStore().join("both", "hidden").fill("hidden", 0, 3000).fill("both", 4000, 4005)
+		old := newStore().fill("hidden", 0, held).fill("both", 4005, 4010)
 		p := newPair(t, mine, old, Options{Ask: 100})
 		p.syncers[Began].store.Shown = func(peer.ID) []string { return []string{"both"} }
 		p.sync()

@@ -23,6 +23,7 @@ type recorder struct {
 	turns []turn
 }
 
+// A turn is a run of consecutive writes by one side.
 type turn struct {
 	by    Side
 	bytes []byte
@@ -38,15 +39,15 @@ func (r *recorder) write(by Side, b []byte) {
 	last.bytes = append(last.bytes, b...)
 }
 
-// tapped is one end of a stream whose writes are recorded, and may be changed.
-type tapped struct {
+// recordedConn is one end of a stream whose writes are recorded.
+type recordedConn struct {
 	duplexPipe
 	by     Side
 	rec    *recorder
-	change func([]byte) []byte // nil: nothing
+	change func([]byte) []byte // if set, rewrites the bytes of each write
 }
 
-func (c tapped) Write(b []byte) (int, error) {
+func (c recordedConn) Write(b []byte) (int, error) {
 	out := b
 	if c.change != nil {
 		out = c.change(bytes.Clone(b))
@@ -58,24 +59,24 @@ func (c tapped) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Of 5000 messages against none, with a limit on the frames of one side, no frame
-// of either is longer, but for messages (amethyst PR#3871).
+// One side's FrameBytes limits the frames of both sides, except for message frames. That holds even if one store has
+// 5000 messages and the other none (amethyst PR#3871).
 func TestFrameLimit(t *testing.T) {
 	for _, empty := range []Side{Began, Answered} {
 		for _, small := range []Side{Began, Answered} {
 			t.Run(fmt.Sprint(empty, " empty, ", small, " limited"), func(t *testing.T) {
-				shelves := [sides]*shelf{shelfOf(0, 5000), shelfOf(0, 5000)}
-				shelves[empty] = newShelf()
+				stores := [sides]*memStore{storeOf(0, 5000), storeOf(0, 5000)}
+				stores[empty] = newStore()
 				var o [sides]Options
 				o[small].FrameBytes = MinFrameBytes
 				ctx, cancel := context.WithTimeout(p2ptest.Deadline(t), time.Hour)
 				defer cancel()
-				a, b := offline(t, shelves[Began], o[Began]), offline(t, shelves[Answered], o[Answered])
-				began, answered, rec := converse(ctx, a, b, nil, Began)
+				a, b := pipeSyncer(t, stores[Began], o[Began]), pipeSyncer(t, stores[Answered], o[Answered])
+				began, answered, rec := syncOverPipe(ctx, a, b, nil, Began)
 				if began.err != nil || answered.err != nil {
 					t.Fatal(began.err, answered.err)
 				}
-				same(t, shelves[Began], shelves[Answered])
+				expectSame(t, stores[Began], stores[Answered])
 				longest := 0
 				rec.frames(t, func(_ Side, k kind, body []byte) {
 					if k != kindMessage {
@@ -90,19 +91,17 @@ func TestFrameLimit(t *testing.T) {
 	}
 }
 
-// ending is what one side of a session ended with.
-type ending struct {
+type sideResult struct {
 	Report
 	err error
 }
 
-// converse runs a session between two Syncers over a stream in memory. What one
-// side writes is changed.
-func converse(ctx context.Context, a, b *Syncer, change func([]byte) []byte, changed Side) (began, answered ending, rec *recorder) {
+// syncOverPipe runs a session from a to b in memory. If change is set, it rewrites each write of changedSide.
+func syncOverPipe(ctx context.Context, a, b *Syncer, change func([]byte) []byte, changedSide Side) (began, answered sideResult, rec *recorder) {
 	rec = new(recorder)
 	near, far := pipeOver(slowlink.Link{})
-	ends := [sides]tapped{{near, Began, rec, nil}, {far, Answered, rec, nil}}
-	ends[changed].change = change
+	ends := [sides]recordedConn{{near, Began, rec, nil}, {far, Answered, rec, nil}}
+	ends[changedSide].change = change
 	scoped := a.store.Topics != nil && b.store.Topics != nil
 	sa := &session{Syncer: a, peer: "b", peerNamesTopics: scoped}
 	sb := &session{Syncer: b, peer: "a", peerNamesTopics: scoped}
@@ -116,28 +115,28 @@ func converse(ctx context.Context, a, b *Syncer, change func([]byte) []byte, cha
 	return began, answered, rec
 }
 
-// Whole sessions as text: each frame, and what came of it.
+// TestTrace compares the frames and reports of whole sessions with golden files.
 func TestTrace(t *testing.T) {
-	refusing := shelfOf(0, 0)
+	refusing := storeOf(0, 0)
 	refusing.accept = func(*message.Envelope) (bool, error) { return false, ErrRefused }
 	for _, c := range []struct {
 		name   string
-		a, b   *shelf
+		a, b   *memStore
 		oa, ob Options
 	}{
-		{"both_ways", shelfOf(0, 4), shelfOf(2, 7), Options{}, Options{}},
-		{"equal", shelfOf(0, 40), shelfOf(0, 40), Options{}, Options{}},
-		{"batches", shelfOf(0, 5), shelfOf(5, 10), Options{Batch: 2}, Options{}},
-		{"enough", shelfOf(0, 6), shelfOf(6, 12), Options{ServeMessages: 3}, Options{ServeMessages: 4, Ask: 2}},
-		{"refused", shelfOf(0, 2), refusing, Options{}, Options{}},
-		{"topics", newShelf().join("a", "b").fill("a", 0, 2).fill("b", 0, 2), newShelf().join("b", "c").fill("b", 1, 3).fill("c", 0, 2), Options{}, Options{}},
+		{"both_ways", storeOf(0, 4), storeOf(2, 7), Options{}, Options{}},
+		{"equal", storeOf(0, 40), storeOf(0, 40), Options{}, Options{}},
+		{"batches", storeOf(0, 5), storeOf(5, 10), Options{Batch: 2}, Options{}},
+		{"enough", storeOf(0, 6), storeOf(6, 12), Options{ServeMessages: 3}, Options{ServeMessages: 4, Ask: 2}},
+		{"refused", storeOf(0, 2), refusing, Options{}, Options{}},
+		{"topics", newStore().join("a", "b").fill("a", 0, 2).fill("b", 0, 2), newStore().join("b", "c").fill("b", 1, 3).fill("c", 0, 2), Options{}, Options{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { // whose clock always begins at the same time
+			synctest.Test(t, func(t *testing.T) { // the fake clock makes timestamps reproducible
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
-				a, b := offline(t, c.a, c.oa), offline(t, c.b, c.ob)
-				began, answered, rec := converse(ctx, a, b, nil, Began)
+				a, b := pipeSyncer(t, c.a, c.oa), pipeSyncer(t, c.b, c.ob)
+				began, answered, rec := syncOverPipe(ctx, a, b, nil, Began)
 				out := rec.text(t)
 				fmt.Fprintf(out, "began:    %s\nanswered: %s\n", began, answered)
 				golden.Equal(t, "testdata/"+c.name+".trace", out.Bytes())
@@ -146,7 +145,7 @@ func TestTrace(t *testing.T) {
 	}
 }
 
-func (r ending) String() string {
+func (r sideResult) String() string {
 	return fmt.Sprintf("%v, rounds %d, have %d, need %d, received %d, refused %d, absent %d, served %d, more %v, bytes in %d, out %d",
 		outcome(r.Report, r.err), r.Rounds, r.Have, r.Need, r.Received, r.Refused, r.Absent, r.Served, r.More, r.BytesIn, r.BytesOut)
 }
@@ -160,8 +159,8 @@ func (r *recorder) text(t *testing.T) *bytes.Buffer {
 	return out
 }
 
-// frames takes what was written apart. Both sides write while wants are under way, so a turn may end inside a frame.
-func (r *recorder) frames(t *testing.T, each func(Side, kind, []byte)) {
+// frames calls visit for each recorded frame. Both sides write at once during a transfer, so a frame may span turns.
+func (r *recorder) frames(t *testing.T, visit func(Side, kind, []byte)) {
 	t.Helper()
 	var unread [sides][]byte
 	for _, turn := range r.turns {
@@ -171,7 +170,7 @@ func (r *recorder) frames(t *testing.T, each func(Side, kind, []byte)) {
 			if err != nil || n == 0 || int(n) > len(rest)-size {
 				break
 			}
-			each(turn.by, kind(rest[size]), rest[size+kindSize:size+int(n)])
+			visit(turn.by, kind(rest[size]), rest[size+kindSize:size+int(n)])
 			rest = rest[size+int(n):]
 		}
 		unread[turn.by] = rest

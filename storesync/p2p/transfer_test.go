@@ -17,65 +17,64 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// far is a link of 50 Mbit/s with a round trip of 300 ms.
-var far = slowlink.Link{Delay: 150 * time.Millisecond, BitsPerSecond: 50_000_000}
+var farLink = slowlink.Link{Delay: 150 * time.Millisecond, BitsPerSecond: 50_000_000}
 
-// startUnequal starts two nodes, of which one lacks all of the other's messages, with payloads of 100 bytes.
+// startUnequal starts two nodes. The side named by empty has no messages; the other's have 100-byte payloads.
 func startUnequal(t testing.TB, messages int, empty Side, answering Options) (began, answered *node) {
-	shelves := [sides]*shelf{newShelf(), newShelf()}
+	stores := [sides]*memStore{newStore(), newStore()}
 	for i := range messages {
 		m := numbered(i)
 		m.Payload = fmt.Appendf(nil, "%100d", i)
-		shelves[1-empty].put(m)
+		stores[1-empty].put(m)
 	}
-	return start(t, shelves[Began], Options{}), start(t, shelves[Answered], answering)
+	return start(t, stores[Began], Options{}), start(t, stores[Answered], answering)
 }
 
-// TestRoundTrips: messages do not cost a round trip for each few, in either direction, and not
-// with a peer that takes only the 64 ids at once of earlier releases.
+// Requests are pipelined, so a transfer in either direction does not cost a round trip per batch. That holds even with
+// a peer that takes only 64 ids per batch, as earlier releases did.
 func TestRoundTrips(t *testing.T) {
-	const messages, most = 4000, 14 // with 64 at a time, 70 to fetch and 130 to offer
+	const messages, maxTrips = 4000, 14 // unpipelined batches of 64 need 70 to fetch and 130 to offer
 	for name, c := range map[string]struct {
 		empty Side
 		peer  Options
 	}{"fetch": {Began, Options{}}, "offer": {Answered, Options{}}, "fetch in small batches": {Began, Options{Batch: 64}}} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				p2ptest.NetworkOf(t).SetDefault(far)
+				p2ptest.NetworkOf(t).SetDefault(farLink)
 				a, b := startUnequal(t, messages, c.empty, c.peer)
 				p2ptest.Connect(t, a.host, b.host)
 				began := time.Now()
-				a.syncBeside(t, b)
-				if trips := time.Since(began) / (2 * far.Delay); trips > most {
-					t.Errorf("%d round trips, want at most %d", int(trips), most)
+				a.syncNoWait(t, b)
+				if trips := time.Since(began) / (2 * farLink.Delay); trips > maxTrips {
+					t.Errorf("%d round trips, want at most %d", int(trips), maxTrips)
 				}
-				same(t, a.shelf, b.shelf)
+				expectSame(t, a.memStore, b.memStore)
 			})
 		})
 	}
 }
 
-// TestSlowStore: a store that needs several times StepTime for a batch still fetches and serves it, in either role.
+// A session succeeds even if either side's store needs several times StepTime to look up one batch.
 func TestSlowStore(t *testing.T) {
 	for _, empty := range []Side{Began, Answered} {
 		for _, slow := range []Side{Began, Answered} {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				shelves := [sides]*shelf{newShelf(), newShelf()}
-				shelves[1-empty].fill(topic, 0, 200)
-				shelves[slow].query = func() { time.Sleep(500 * time.Millisecond) }
-				a, b := start(t, shelves[Began], Options{}), start(t, shelves[Answered], Options{})
+				stores := [sides]*memStore{newStore(), newStore()}
+				stores[1-empty].fill(topic, 0, 200)
+				stores[slow].onQuery = func() { time.Sleep(500 * time.Millisecond) }
+				a, b := start(t, stores[Began], Options{}), start(t, stores[Answered], Options{})
 				p2ptest.Connect(t, a.host, b.host)
 				if _, err := a.Sync(t.Context(), b.host.ID()); err != nil {
 					t.Errorf("empty side %v, slow side %v: %v", empty, slow, err)
 				}
-				same(t, a.shelf, b.shelf)
+				expectSame(t, a.memStore, b.memStore)
 			})
 		}
 	}
 }
 
-// TestSlowAccept: a store that needs several times StepTime to accept what is in flight gets each message once,
-// in one session, and the peer does not time out meanwhile.
+// A store that needs several times StepTime to accept the messages in flight still gets each message once, in one
+// session, and the peer does not time out.
 func TestSlowAccept(t *testing.T) {
 	const messages = 500
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
@@ -91,7 +90,7 @@ func TestSlowAccept(t *testing.T) {
 				if _, err := a.Sync(t.Context(), b.host.ID()); err != nil {
 					t.Error(err)
 				}
-				same(t, a.shelf, b.shelf)
+				expectSame(t, a.memStore, b.memStore)
 				if accepted := len(slow.accepted()); accepted != messages {
 					t.Errorf("%d calls of Accept, want %d", accepted, messages)
 				}
@@ -100,8 +99,8 @@ func TestSlowAccept(t *testing.T) {
 	}
 }
 
-// TestSlowAcceptIsRemembered: only the first flights are too large for a slow store, and not those of every session
-// or offer. The flight grows again when the store has recovered.
+// A slow store lowers the limit on messages in flight, and later sessions and offers keep that limit. Otherwise each
+// would discard messages and fetch them again. The limit grows when the store has recovered.
 func TestSlowAcceptIsRemembered(t *testing.T) {
 	const perRound, rounds = 300, 3
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
@@ -129,7 +128,7 @@ func TestSlowAcceptIsRemembered(t *testing.T) {
 				delay = 0
 				source.fill(topic, rounds*perRound, (rounds+1)*perRound)
 				a.sync(t, b)
-				same(t, a.shelf, b.shelf)
+				expectSame(t, a.memStore, b.memStore)
 				if got := slow.inFlightLimit.get(); got != shrunk+perRound {
 					t.Errorf("%d quick messages raised the limit from %d to %d", perRound, shrunk, got)
 				}
@@ -138,7 +137,7 @@ func TestSlowAcceptIsRemembered(t *testing.T) {
 	}
 }
 
-// BenchmarkFarPeer measures a whole session over sockets and the link far. The goal is 2,000 messages a second.
+// BenchmarkFarPeer measures a whole session over sockets and farLink. The goal is 2,000 messages a second.
 func BenchmarkFarPeer(b *testing.B) {
 	testutil.Slow(b)
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
@@ -178,7 +177,7 @@ func connectFar(b *testing.B, from, to *node) {
 			b.Error(err)
 			return
 		}
-		slowlink.Splice(near, other, slowlink.NewLine(far), slowlink.NewLine(far))
+		slowlink.Splice(near, other, slowlink.NewLine(farLink), slowlink.NewLine(farLink))
 	})
 	if err := from.host.Connect(b.Context(), peer.AddrInfo{ID: to.host.ID(), Addrs: []multiaddr.Multiaddr{l.Multiaddr()}}); err != nil {
 		b.Fatal(err)
