@@ -13,8 +13,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// statements lists what an RPC says, however it is divided.
-func statements(rpc *pubsubpb.RPC) (all []string) {
+// entriesOf returns a string for each subscription, message and control entry or id in rpc. Tests use it to compare
+// contents, however they are split into RPCs.
+func entriesOf(rpc *pubsubpb.RPC) (all []string) {
 	add := func(kind string, values ...string) {
 		for _, v := range values {
 			all = append(all, kind+" "+v)
@@ -45,8 +46,8 @@ func statements(rpc *pubsubpb.RPC) (all []string) {
 	return all
 }
 
-// anyRPC draws an RPC of which each part fits the limit by itself, but for the ids that begin with "overlong".
-func anyRPC(t *rapid.T, limit int) *pubsubpb.RPC {
+// drawRPC draws an RPC in which each entry fits into limit bytes, except for ids that begin with "overlong".
+func drawRPC(t *rapid.T, limit int) *pubsubpb.RPC {
 	topic := proto.String(strings.Repeat("t", rapid.IntRange(1, limit-32-2*ControlFraming).Draw(t, "topic")))
 	upTo := func(n int) int { return rapid.IntRange(0, n).Draw(t, "number") }
 	ids := func() (ids []string) {
@@ -72,7 +73,7 @@ func anyRPC(t *rapid.T, limit int) *pubsubpb.RPC {
 	return rpc
 }
 
-// TestEncode: what a queue writes says the same as the RPCs that it was given, within the limit.
+// A queue splits RPCs to fit WriteLimit, and loses nothing except ids that exceed the limit by themselves.
 func TestEncode(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -80,8 +81,8 @@ func TestEncode(t *testing.T) {
 		q.opts.WriteLimit = rapid.IntRange(100, 1000).Draw(t, "limit")
 		var want, got []string
 		for range 2 {
-			rpc := anyRPC(t, q.opts.WriteLimit)
-			want = append(want, statements(rpc)...)
+			rpc := drawRPC(t, q.opts.WriteLimit)
+			want = append(want, entriesOf(rpc)...)
 			for _, m := range rpc.GetPublish() {
 				if rapid.Bool().Draw(t, "hidden") {
 					Hide(m)
@@ -101,7 +102,7 @@ func TestEncode(t *testing.T) {
 			if err := proto.Unmarshal(data, &rpc); err != nil || len(data) > q.opts.WriteLimit {
 				t.Fatalf("RPC of %d bytes: %v", len(data), err)
 			}
-			got, rest = append(got, statements(&rpc)...), rest[n:]
+			got, rest = append(got, entriesOf(&rpc)...), rest[n:]
 		}
 		slices.Sort(want)
 		if slices.Sort(got); !slices.Equal(got, want) {
@@ -110,7 +111,7 @@ func TestEncode(t *testing.T) {
 	})
 }
 
-// TestUnknownFields: a message is forwarded with the fields that this node does not know.
+// A message is forwarded with its unknown protobuf fields.
 func TestUnknownFields(t *testing.T) {
 	m := newMessage(0, 300)
 	m.ProtoReflect().SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 99, protowire.BytesType), "x"))

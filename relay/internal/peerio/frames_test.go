@@ -19,7 +19,7 @@ import (
 
 func framed(rpc []byte) []byte { return append(binary.AppendUvarint(nil, uint64(len(rpc))), rpc...) }
 
-// split returns the RPCs that frames yields, how many messages it has admitted, and its error.
+// split reads stream through Frames. It returns the RPCs, the number of admitted messages, and the final error.
 func split(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, err error) {
 	f := Frames(context.Background(), stream, limit, Reader{Admit: func(_ context.Context, _ int, message bool) error {
 		if message {
@@ -78,8 +78,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// TestFramesEndAtError: gossipsub ignores the first error, and must not then read the body of an
-// RPC over the limit as further RPCs.
+// gossipsub reads again after the first error. It must not then get the body of an oversized RPC as further RPCs.
 func TestFramesEndAtError(t *testing.T) {
 	rpc := framed(mixedRPC(t))
 	f := Frames(t.Context(), bytes.NewReader(framed(rpc)), len(rpc)-1, Reader{})
@@ -90,7 +89,7 @@ func TestFramesEndAtError(t *testing.T) {
 	}
 }
 
-// TestFramesReportReading: a message ends with its last byte, whether it passes through or is replaced.
+// Reader.Reading reports the end of a message only once its last byte is read, with or without Reader.Replace.
 func TestFramesReportReading(t *testing.T) {
 	rpc := framed(mixedRPC(t))
 	for name, replace := range map[string]func([]byte) []byte{"passed": nil, "replaced": func([]byte) []byte { return nil }} {
@@ -108,8 +107,7 @@ func TestFramesReportReading(t *testing.T) {
 	}
 }
 
-// FuzzFrames: the parts of an RPC make up what the protobuf decoder reads from the whole, and
-// none has a message that was not admitted.
+// Merging the RPCs that Frames yields must give the original RPC, and each message must have passed Reader.Admit.
 func FuzzFrames(f *testing.F) {
 	f.Add(mixedRPC(f))
 	f.Add([]byte{0x10, 1, 0x92, 0, 0x80, 0})
@@ -123,7 +121,7 @@ func FuzzFrames(f *testing.F) {
 			return
 		}
 		if err != io.EOF {
-			if !hasGroup(rpc) { // no gossipsub has this obsolete encoding
+			if !hasGroup(rpc) { // Frames may reject protobuf's obsolete groups, which no gossipsub sends
 				t.Fatal(err)
 			}
 			return

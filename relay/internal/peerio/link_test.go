@@ -16,6 +16,7 @@ func (c *datedConn) Stat() network.ConnStats {
 	return network.ConnStats{Stats: network.Stats{Opened: c.opened}}
 }
 
+// A greeting, the first RPC on a stream, has NewConn set only on a new connection, where the peer may have restarted.
 func TestWhichConnectionIsNew(t *testing.T) {
 	openedAt := func(second int64) *datedConn { return &datedConn{opened: time.Unix(second, 0)} }
 	first := openedAt(2)
@@ -33,7 +34,7 @@ func TestWhichConnectionIsNew(t *testing.T) {
 		{"another in the same tick of the clock", openedAt(3), true},
 	} {
 		l.greetOn(step.conn)
-		l.greet(Occasion{Since: farFuture}) // the peer's stream comes before the greeting is written
+		l.greet(Occasion{Since: farFuture}) // as if the peer opened a stream before the greeting is written
 		want := Occasion{Since: step.conn.opened, NewConn: step.isNew}
 		if b, _, _ := l.take(); b.greeting != want {
 			t.Errorf("%s: %+v, want %+v", step.name, b.greeting, want)

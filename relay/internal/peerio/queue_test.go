@@ -27,7 +27,7 @@ const (
 	maxWait = 10 * time.Second
 )
 
-// testQueue is a queue that counts the steps of its copies.
+// testQueue is a queue that counts how many messages reach each Step.
 type testQueue struct {
 	*queue
 	steps [Left + 1]atomic.Int64
@@ -55,7 +55,7 @@ func (q *testQueue) expect(t *testing.T, want map[Step]int64) {
 	}
 }
 
-// send queues the messages numbered from up to to.
+// send queues the messages numbered from <= i < to.
 func (q *testQueue) send(from, to, size int) {
 	for i := from; i < to; i++ {
 		q.push(&pb.RPC{Publish: []*pb.Message{newMessage(i, size)}})
@@ -70,7 +70,7 @@ func newMessage(i, size int) *pb.Message {
 
 func number(rpc *pb.RPC) int { return int(binary.BigEndian.Uint64(rpc.GetPublish()[0].GetData())) }
 
-func have() *pb.RPC {
+func ihave() *pb.RPC {
 	return &pb.RPC{Control: &pb.ControlMessage{Ihave: []*pb.ControlIHave{{MessageIDs: []string{"id"}}}}}
 }
 
@@ -85,17 +85,17 @@ type reader struct {
 	in *bufio.Reader
 }
 
-// over writes the queue to a pipe until the test ends or the pipe fails.
-func (q *testQueue) over(t *testing.T, near, far net.Conn) reader {
+// startWriter writes the queue to near until the test ends or a write fails. It returns a reader of far.
+func (q *testQueue) startWriter(t *testing.T, near, far net.Conn) reader {
 	t.Cleanup(func() { _ = near.Close() })
 	go func() { _ = q.writeTo(t.Context(), near) }()
 	return reader{far, t, bufio.NewReaderSize(far, 16)}
 }
 
-// onPipe is over with a pipe that has no buffer.
+// onPipe calls startWriter with an unbuffered pipe.
 func (q *testQueue) onPipe(t *testing.T) reader {
 	near, far := net.Pipe()
-	return q.over(t, near, far)
+	return q.startWriter(t, near, far)
 }
 
 func (r reader) next() *pb.RPC {
@@ -117,7 +117,7 @@ func TestControlOvertakes(t *testing.T) {
 		q.greet(Occasion{Since: time.Now()})
 		var got []string
 		for range 5 {
-			kind, _, _ := strings.Cut(statements(peer.next())[0], " ")
+			kind, _, _ := strings.Cut(entriesOf(peer.next())[0], " ")
 			got = append(got, kind)
 		}
 		if want := []string{"publish", "subscribe", "graft", "publish", "publish"}; !slices.Equal(got, want) {
@@ -126,14 +126,14 @@ func TestControlOvertakes(t *testing.T) {
 	})
 }
 
-// TestWaitingTime: after a stall the peer gets what is still fresh and the control that lasts, but no old promise.
+// After a stall, the peer gets fresh messages and a queued GRAFT, but neither expired messages nor a stale IHAVE.
 func TestWaitingTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newTestQueue()
 		peer := q.onPipe(t)
 		q.send(0, 5, 20_000)
 		synctest.Wait()
-		q.push(have())
+		q.push(ihave())
 		q.push(graft())
 		time.Sleep(maxWait)
 		q.send(5, 6, 20_000)
@@ -144,25 +144,25 @@ func TestWaitingTime(t *testing.T) {
 		if begun, control, fresh := peer.next(), peer.next(), peer.next(); number(begun) != 0 || !proto.Equal(control, graft()) || number(fresh) != 5 {
 			t.Errorf("written: message %d, %v, message %d", number(begun), control, number(fresh))
 		}
-		q.push(have())
-		if rpc := peer.next(); !proto.Equal(rpc, have()) {
+		q.push(ihave())
+		if rpc := peer.next(); !proto.Equal(rpc, ihave()) {
 			t.Errorf("a link that has caught up writes %v, want the announcement", rpc)
 		}
 		q.expect(t, map[Step]int64{Queued: 6, Written: 2, Lost: 4})
 	})
 }
 
-// TestOverload: a link that gets twice what it carries ends up with a short queue, no room and no announcements.
-// Once it has caught up, it takes a burst of nearly MaxWait again.
+// A link that is offered twice its capacity shortens its queue, reports no room and drops IHAVEs. Once it has caught
+// up, it again absorbs a burst that takes nearly MaxWait to write.
 func TestOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const each = 100 * time.Millisecond // to write a message
+		const writeTime = 100 * time.Millisecond // per message
 		q := newTestQueue()
 		peer := q.onPipe(t)
 		var queued []time.Time
 		var waited time.Duration
-		for range 5 * maxWait / each {
-			q.push(have())
+		for range 5 * maxWait / writeTime {
+			q.push(ihave())
 			q.send(len(queued), len(queued)+2, 20_000)
 			queued = append(queued, time.Now(), time.Now())
 			rpc := peer.next()
@@ -172,19 +172,19 @@ func TestOverload(t *testing.T) {
 				}
 			}
 			waited = time.Since(queued[number(rpc)])
-			time.Sleep(each)
+			time.Sleep(writeTime)
 		}
-		if waited > maxWait/5+2*each || q.backlog(nil).HasRoom(Load{}, true) {
+		if waited > maxWait/5+2*writeTime || q.backlog(nil).HasRoom(Load{}, true) {
 			t.Errorf("the last message has waited for %v: %+v", waited, q.backlog(nil))
 		}
 		go func() {
 			for protodelim.UnmarshalFrom(peer.in, new(pb.RPC)) == nil {
-				time.Sleep(each)
+				time.Sleep(writeTime)
 			}
 		}()
 		time.Sleep(maxWait)
 		before := q.backlog(nil)
-		q.send(0, int(maxWait/each)-1, 20_000)
+		q.send(0, int(maxWait/writeTime)-1, 20_000)
 		time.Sleep(2 * maxWait)
 		if after := q.backlog(nil); !before.HasRoom(Load{}, false) || after.Drops != before.Drops {
 			t.Errorf("after the overload %+v, and after a burst %+v", before, after)
@@ -215,7 +215,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestWriteFails: a message is written to a second stream, behind its greeting, and not to a third.
+// After a failed write, a message is retried on the next stream, after the greeting. A second failure drops it.
 func TestWriteFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newTestQueue()
@@ -241,7 +241,7 @@ func TestWriteFails(t *testing.T) {
 	})
 }
 
-// TestLateRetry: the message of a write that has failed is not written again after MaxWait.
+// A failed write is not retried if its message has waited longer than MaxWait.
 func TestLateRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newTestQueue()
@@ -257,7 +257,7 @@ func TestLateRetry(t *testing.T) {
 	})
 }
 
-// TestRoom: a sender that waits for room fills the link and loses nothing, whatever the rate and the sizes.
+// A sender that waits for HasRoom saturates the link and loses nothing, at any bandwidth and message size.
 func TestRoom(t *testing.T) {
 	for _, c := range []struct {
 		bits, size int
@@ -275,7 +275,7 @@ func TestRoom(t *testing.T) {
 			q, line := newTestQueue(), slowlink.NewLine(slowlink.Link{Delay: 50 * time.Millisecond, BitsPerSecond: c.bits})
 			q.opts.MaxWait = c.wait
 			near, far := slowlink.Pipe(line, new(slowlink.Line), nil, nil)
-			go func() { _, _ = io.Copy(io.Discard, q.over(t, near, far)) }()
+			go func() { _, _ = io.Copy(io.Discard, q.startWriter(t, near, far)) }()
 			roomFreed, longest := make(chan struct{}, 1), time.Duration(0)
 			for began := time.Now(); time.Since(began) < span; {
 				b := q.backlog(roomFreed)
@@ -293,38 +293,38 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// sizes notes the size of each write, which takes a while.
-type sizes struct {
-	all   []int
-	takes time.Duration
+// slowWriter sleeps for delay in each write, and records the write's size.
+type slowWriter struct {
+	sizes []int
+	delay time.Duration
 }
 
-func (s *sizes) Write(b []byte) (int, error) {
-	time.Sleep(s.takes)
-	s.all = append(s.all, len(b))
+func (s *slowWriter) Write(b []byte) (int, error) {
+	time.Sleep(s.delay)
+	s.sizes = append(s.sizes, len(b))
 	return len(b), nil
 }
 
-func (q *testQueue) writes(takes time.Duration) []int {
-	s := &sizes{takes: takes}
+func (q *testQueue) writeSizes(delay time.Duration) []int {
+	s := &slowWriter{delay: delay}
 	q.finish()
 	_ = q.writeTo(context.Background(), s)
-	return s.all
+	return s.sizes
 }
 
 func TestWriteSizes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		small, large, narrow := newTestQueue(), newTestQueue(), newTestQueue()
 		small.push(graft())
-		if small.send(0, 100, 100); len(small.writes(0)) != 1 {
+		if small.send(0, 100, 100); len(small.writeSizes(0)) != 1 {
 			t.Error("control and small messages that wait together do not share a write")
 		}
-		if large.send(0, 3, 100_000); len(large.writes(0)) != 3 {
+		if large.send(0, 3, 100_000); len(large.writeSizes(0)) != 3 {
 			t.Error("a fast link does not write each large message at once")
 		}
 		narrow.send(0, 3, 100_000)
-		if all := narrow.writes(maxWait/10 + 1); all[0] < 100_000 || slices.Max(all[1:]) != 4<<10 {
-			t.Errorf("a link that falls behind writes %v", all)
+		if sizes := narrow.writeSizes(maxWait/10 + 1); sizes[0] < 100_000 || slices.Max(sizes[1:]) != 4<<10 {
+			t.Errorf("a link that falls behind writes %v", sizes)
 		}
 	})
 }

@@ -14,13 +14,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// onOneProcessor makes a pool hand out the buffer that it was given last, whichever goroutine asks.
+// onOneProcessor sets GOMAXPROCS to 1, so that a sync.Pool hands a freed buffer to whichever goroutine asks next.
 func onOneProcessor(t *testing.T) {
 	before := runtime.GOMAXPROCS(1)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 }
 
-// TestInterleavedStreamsKeepTheirFields: a field's buffer is not reused until its last byte has been read.
+// Frames must not free a field's pooled buffer before its last byte is read, or another stream would overwrite it.
 func TestInterleavedStreamsKeepTheirFields(t *testing.T) {
 	onOneProcessor(t)
 	keep := func(field []byte) []byte { return field }
@@ -29,7 +29,7 @@ func TestInterleavedStreamsKeepTheirFields(t *testing.T) {
 	var streams [2]io.Reader
 	for i := range streams {
 		for n := range 4 {
-			data := bytes.Repeat([]byte{byte(10*i + n)}, 300+100*i) // buffers of one size, and different length prefixes
+			data := bytes.Repeat([]byte{byte(10*i + n)}, 300+100*i) // same pool size class, but different length prefixes
 			rpc, err := proto.Marshal(&pb.RPC{Publish: []*pb.Message{{Data: data}}})
 			if err != nil {
 				t.Fatal(err)
@@ -48,7 +48,7 @@ func TestInterleavedStreamsKeepTheirFields(t *testing.T) {
 	}
 }
 
-// TestBlockedWritesKeepTheirBytes: a batch's buffer is not reused until its write has returned.
+// A queue must not free a pooled buffer before Write returns, or another peer's queue would overwrite it.
 func TestBlockedWritesKeepTheirBytes(t *testing.T) {
 	onOneProcessor(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -67,26 +67,26 @@ func TestBlockedWritesKeepTheirBytes(t *testing.T) {
 	})
 }
 
-// TestQueueNeitherChangesNorKeepsControl: gossipsub hands one RPC to several peers, and may reuse it afterwards.
+// gossipsub hands one RPC to the queues of several peers, and may reuse it afterwards.
 func TestQueueNeitherChangesNorKeepsControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, rpc := newTestQueue(), graft()
-		proto.Merge(rpc, have())
-		want := statements(rpc)
+		proto.Merge(rpc, ihave())
+		want := entriesOf(rpc)
 		q.push(rpc)
-		if got := statements(rpc); !slices.Equal(got, want) {
+		if got := entriesOf(rpc); !slices.Equal(got, want) {
 			t.Fatalf("the caller's RPC has become %q, want %q", got, want)
 		}
 		*rpc.Control.Graft[0].TopicID, rpc.Control.Ihave[0].MessageIDs[0] = "reused", "reused"
 		newTestQueue().push(rpc)
 		peer := q.onPipe(t)
-		if got := slices.Concat(statements(peer.next()), statements(peer.next())); !slices.Equal(got, want) {
+		if got := slices.Concat(entriesOf(peer.next()), entriesOf(peer.next())); !slices.Equal(got, want) {
 			t.Errorf("written %q, want %q", got, want)
 		}
 	})
 }
 
-// TestIdleQueueKeepsNoMessage: the queue reuses its slices, which must not keep the last batch in memory.
+// The queue reuses its slices, which must not keep the last batch in memory.
 func TestIdleQueueKeepsNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, m := newTestQueue(), newMessage(0, 1000)
