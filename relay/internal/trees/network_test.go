@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	simNodes   = 100
-	simDegree  = 6
-	publishers = 10 // the first nodes; no fault strikes them
-	mostDelay  = 50 * time.Millisecond
-	cacheTime  = 4 * time.Second // for which gossipsub answers a Want
+	simNodes     = 100
+	simDegree    = 6
+	publishers   = 10 // the first 10 nodes publish, and never hang, leave or turn hostile
+	maxLinkDelay = 50 * time.Millisecond
+	cacheTTL     = 4 * time.Second // how long gossipsub keeps a message to answer a Want
 )
 
 var simTopics = []string{"a", "b", "c"}
 
-// A conduct is how a node departs from the protocol. All but the honest withhold what they announce.
-type conduct int
+// A behaviour is how a node treats the protocol. Only honest nodes answer requests for what they announce.
+type behaviour int
 
 const (
-	honest     conduct = iota
-	hung               // does nothing
-	withholder         // announces each message as soon as it is published anywhere
-	forger             // delivers every other message before anybody, under any publisher's label
-	closer             // the same under the true label, which closes all other links; and closes its own
+	honest     behaviour = iota
+	hung                 // does nothing
+	withholder           // announces each message as soon as it is published anywhere
+	forger               // delivers half of the messages before any other node, with a random publisher's label
+	closer               // like forger, but with the true label, so receivers close their other links; also sends Close
 )
 
-// A sim is Routers with a model of gossipsub, on links that keep their order, in virtual time.
+// A sim is a network of Routers in virtual time, with a model of gossipsub and links that deliver in order.
 type sim struct {
 	t      *testing.T
 	random *rand.Rand
@@ -46,26 +46,26 @@ type sim struct {
 
 type simNode struct {
 	*Router
-	name    Peer
-	conduct conduct
-	links   []*simLink
-	has     map[string]held
-	due     time.Duration // of the latest timer
+	name      Peer
+	behaviour behaviour
+	links     []*simLink
+	has       map[string]received
+	due       time.Duration // when the most recently set timer fires
 }
 
-type held struct {
+type received struct {
 	Copy
 	at time.Duration
 }
 
 // A simLink is one direction of a connection.
 type simLink struct {
-	to      *simNode
-	back    *simLink
-	delay   time.Duration
-	free    time.Duration // when the last frame arrives
-	changed time.Duration // when it last went up or down
-	down    bool
+	to          *simNode
+	back        *simLink
+	delay       time.Duration
+	lastArrival time.Duration // when the last frame sent will arrive
+	changedAt   time.Duration // when the link last went up or down
+	down        bool
 }
 
 type event struct {
@@ -106,17 +106,17 @@ func (s *sim) run() {
 	}
 }
 
-// newSim connects the nodes by random rings.
+// newSim returns a network whose links form simDegree/2 random rings through all nodes.
 func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{t: t, random: rand.New(rand.NewPCG(seed, 0))}
 	for i := range simNodes {
-		s.nodes = append(s.nodes, &simNode{Router: New(maxDelay), name: Peer(strconv.Itoa(i)), has: make(map[string]held)})
+		s.nodes = append(s.nodes, &simNode{Router: New(maxDelay), name: Peer(strconv.Itoa(i)), has: make(map[string]received)})
 	}
 	for range simDegree / 2 {
 		ring := s.random.Perm(simNodes)
 		for i := range ring {
 			if a, b := s.nodes[ring[i]], s.nodes[ring[(i+1)%simNodes]]; a.link(b.name) == nil {
-				delay := mostDelay - s.upTo(30*time.Millisecond)
+				delay := maxLinkDelay - s.upTo(30*time.Millisecond)
 				forth, back := &simLink{to: b, delay: delay}, &simLink{to: a, delay: delay}
 				forth.back, back.back = back, forth
 				a.links, b.links = append(a.links, forth), append(b.links, back)
@@ -135,28 +135,28 @@ func (n *simNode) link(to Peer) *simLink {
 	return nil
 }
 
-// carry runs arrive at the far end of a link, up to 2 ms earlier than its delay says.
-func (s *sim) carry(l *simLink, arrive func()) {
+// transmit sends a frame over l, and calls arrive after l.delay, less up to 2 ms of jitter.
+func (s *sim) transmit(l *simLink, arrive func()) {
 	sent := s.now
-	l.free = max(l.free, sent+l.delay-s.upTo(2*time.Millisecond))
-	s.at(l.free, func() {
-		if !l.down && l.changed <= sent && l.to.conduct == honest {
+	l.lastArrival = max(l.lastArrival, sent+l.delay-s.upTo(2*time.Millisecond))
+	s.at(l.lastArrival, func() {
+		if !l.down && l.changedAt <= sent && l.to.behaviour == honest {
 			arrive()
-			s.arm(l.to)
+			s.armTimer(l.to)
 		}
 	})
 }
 
-func (s *sim) arm(n *simNode) {
+func (s *sim) armTimer(n *simNode) {
 	due := n.Due()
 	if due == n.due {
 		return
 	}
 	if n.due = due; due != Never {
 		s.at(max(due, s.now), func() {
-			if n.due == due && n.conduct == honest {
+			if n.due == due && n.behaviour == honest {
 				s.control(n, n.Tick(s.now))
-				s.arm(n)
+				s.armTimer(n)
 			}
 		})
 	}
@@ -165,7 +165,7 @@ func (s *sim) arm(n *simNode) {
 func (s *sim) control(from *simNode, out []Control) {
 	for _, c := range out {
 		l := from.link(c.To)
-		s.carry(l, func() {
+		s.transmit(l, func() {
 			for _, id := range c.IDs {
 				m, has := l.to.has[id]
 				switch c.Kind {
@@ -176,7 +176,7 @@ func (s *sim) control(from *simNode, out []Control) {
 				case Close:
 					l.to.Closed(from.name, id)
 				case Want:
-					if l.to.Asked(from.name, id); has && s.now-m.at < cacheTime {
+					if l.to.Asked(from.name, id); has && s.now-m.at < cacheTTL {
 						s.push(l.back, m.Copy)
 					}
 				}
@@ -187,7 +187,7 @@ func (s *sim) control(from *simNode, out []Control) {
 
 func (s *sim) push(l *simLink, c Copy) {
 	c.From = l.back.to.name
-	s.carry(l, func() {
+	s.transmit(l, func() {
 		s.copies++
 		s.receive(l.to, c)
 	})
@@ -202,14 +202,14 @@ func (s *sim) receive(n *simNode, c Copy) {
 	label, out := n.Accepted(s.now, c.ID)
 	s.control(n, out)
 	c.Label = label
-	n.has[c.ID] = held{c, s.now}
+	n.has[c.ID] = received{c, s.now}
 	for _, l := range n.links {
 		if l.to.name != c.From && !l.down && !n.Withhold(s.now, c.ID, l.to.name) {
 			s.control(n, n.Along(s.now, l.to.name))
 			s.push(l, c)
 		}
 	}
-	s.arm(n)
+	s.armTimer(n)
 }
 
 // publish has the publishers take turns on all topics, and runs until nothing is under way.
@@ -230,34 +230,34 @@ func (s *sim) publish(messages int, every time.Duration) {
 
 // attack lets a hostile node use a message at the moment of its publication.
 func (s *sim) attack(n *simNode, c Copy) {
-	delivers := n.conduct >= forger && s.random.IntN(2) == 0
+	delivers := n.behaviour >= forger && s.random.IntN(2) == 0
 	for _, l := range n.links {
-		if n.conduct == forger {
+		if n.behaviour == forger {
 			c.Label = Label(1 + s.random.IntN(publishers))
 		}
 		if delivers {
 			s.push(l, c)
-		} else if n.conduct > hung {
+		} else if n.behaviour > hung {
 			s.control(n, []Control{{Kind: Have, To: l.to.name, IDs: []string{c.ID}}})
 		}
-		if n.conduct == closer {
+		if n.behaviour == closer {
 			s.control(n, []Control{{Kind: Close, To: l.to.name, IDs: []string{c.ID}}})
 		}
 	}
 }
 
-// set takes a link down or up. Its ends may notice, as after a disconnect.
-func (s *sim) set(l *simLink, down, noticed bool) {
+// setLink takes both directions of l down or up. If noticed is set, each Router removes the other, as on a disconnect.
+func (s *sim) setLink(l *simLink, down, noticed bool) {
 	for _, l := range []*simLink{l, l.back} {
-		l.down, l.changed = down, s.now
+		l.down, l.changedAt = down, s.now
 		if noticed {
 			l.to.Remove(l.back.to.name)
 		}
 	}
 }
 
-// check verifies the promise of the package for the messages from first on: over each link that works between
-// honest nodes, a message is at one end at most so long after it was at the other.
+// check verifies the package's latency bound for s.sent[first:]. Once an honest node has a message, each honest
+// neighbour on a working link must have it within repair plus three link delays.
 func (s *sim) check(first int, repair time.Duration) {
 	s.t.Helper()
 	checked := 0
@@ -265,7 +265,7 @@ func (s *sim) check(first int, repair time.Duration) {
 		for _, n := range s.nodes {
 			here, has := n.has[c.ID]
 			for _, l := range n.links {
-				if !has || n.conduct != honest || l.to.conduct != honest || l.down || l.changed > here.at {
+				if !has || n.behaviour != honest || l.to.behaviour != honest || l.down || l.changedAt > here.at {
 					continue
 				}
 				checked++
@@ -280,26 +280,26 @@ func (s *sim) check(first int, repair time.Duration) {
 	}
 }
 
-// turn gives some nodes that do not publish another conduct, at random times within a period.
-func (s *sim) turn(nodes int, c conduct, within time.Duration) {
+// misbehave switches random non-publishing nodes to the behaviour c, at random times within a period.
+func (s *sim) misbehave(nodes int, c behaviour, within time.Duration) {
 	for _, i := range s.random.Perm(simNodes - publishers)[:nodes] {
-		s.at(s.now+s.upTo(within), func() { s.nodes[publishers+i].conduct = c })
+		s.at(s.now+s.upTo(within), func() { s.nodes[publishers+i].behaviour = c })
 	}
 }
 
-// faults each begin while 3 s of messages are published.
+// Each of these faults begins during a 3 s period in which messages are published.
 var faults = map[string]func(*sim){
 	"none":        func(*sim) {},
-	"hung nodes":  func(s *sim) { s.turn(20, hung, 2*time.Second) },
-	"withholders": func(s *sim) { s.turn(30, withholder, time.Second) },
-	"forgers":     func(s *sim) { s.turn(10, forger, time.Second) },
-	"closers":     func(s *sim) { s.turn(10, closer, time.Second) },
+	"hung nodes":  func(s *sim) { s.misbehave(20, hung, 2*time.Second) },
+	"withholders": func(s *sim) { s.misbehave(30, withholder, time.Second) },
+	"forgers":     func(s *sim) { s.misbehave(10, forger, time.Second) },
+	"closers":     func(s *sim) { s.misbehave(10, closer, time.Second) },
 	"churn": func(s *sim) {
 		for _, i := range s.random.Perm(simNodes - publishers)[:30] {
 			n, leaves, noticed := s.nodes[publishers+i], s.now+s.upTo(2*time.Second), s.random.IntN(2) == 0
 			for _, l := range n.links {
-				s.at(leaves, func() { s.set(l, true, noticed) })
-				s.at(leaves+time.Second, func() { s.set(l, false, noticed) })
+				s.at(leaves, func() { s.setLink(l, true, noticed) })
+				s.at(leaves+time.Second, func() { s.setLink(l, false, noticed) })
 			}
 			s.at(leaves+time.Second/2, func() { n.Router = New(maxDelay) })
 		}
@@ -309,15 +309,15 @@ var faults = map[string]func(*sim){
 		for _, n := range s.nodes[:simNodes/2] {
 			for _, l := range n.links {
 				if !slices.Contains(s.nodes[:simNodes/2], l.to) {
-					s.at(s.now+time.Second/2, func() { s.set(l, true, false) })
-					s.at(s.now+2*time.Second, func() { s.set(l, !heals, heals) })
+					s.at(s.now+time.Second/2, func() { s.setLink(l, true, false) })
+					s.at(s.now+2*time.Second, func() { s.setLink(l, !heals, heals) })
 				}
 			}
 		}
 	},
 }
 
-// TestNetworks: no fault delays a message for longer than promised, and afterwards each node gets one copy again.
+// No fault delays a message beyond the bound of sim.check. Afterwards each node again gets about one copy per message.
 func TestNetworks(t *testing.T) {
 	for _, name := range []string{"churn", "closers"} {
 		t.Run(name, func(t *testing.T) { simulate(t, 1, faults[name]) })
@@ -344,7 +344,7 @@ func simulate(t *testing.T, seed uint64, fault func(*sim)) {
 	s.check(0, MaxRepair)
 
 	for _, n := range s.nodes {
-		n.conduct = min(n.conduct, hung)
+		n.behaviour = min(n.behaviour, hung)
 	}
 	s.publish(3*round, 50*time.Millisecond)
 	first, before := len(s.sent), s.copies

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// trickle has an honest neighbour announce a backlog, of which the parent sends one message every 100 ms. The
-// neighbour answers each request after a round trip. trickle returns when the last message was asked for.
+// trickle simulates a parent (the upstream peer in the tree) that sends one message of a backlog
+// every 100 ms. An honest neighbour announces the whole backlog, and answers requests after
+// roundTrip. trickle returns the time of the last request.
 func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time.Duration) {
 	r := New(maxDelay)
 	missing := make(map[string]bool)
@@ -23,7 +24,7 @@ func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time
 		missing[strconv.Itoa(i)] = true
 		r.Announced(0, "honest", strconv.Itoa(i))
 	}
-	answers := make(map[time.Duration][]string) // by their arrival
+	answers := make(map[time.Duration][]string) // message ids by arrival time
 	for now := time.Duration(0); len(missing) > 0; now += minTickInterval {
 		if now > 2*maxDelay {
 			t.Fatalf("%d messages are still missing", len(missing))
@@ -42,8 +43,8 @@ func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time
 	return lastAsked
 }
 
-// A parent that imitates a narrow link puts off the requests to a fast neighbour by a few round trips at most, and
-// those to a slow one by maxDelay.
+// A parent that imitates a slow link delays requests to a fast neighbour by at most a few round trips, and requests to
+// a slow neighbour by at most maxDelay.
 func TestTricklingParent(t *testing.T) {
 	for _, c := range []struct {
 		backlog           int

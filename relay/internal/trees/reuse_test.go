@@ -6,13 +6,12 @@ import (
 	"weak"
 )
 
-// TestAnnouncedMessageIsFreed: the arrays of the arrivals and of a link's pending messages outlast a message, and
-// must not keep it in memory.
+// The backing arrays of Router.arrivals and link.pending must not keep an expired message in memory.
 func TestAnnouncedMessageIsFreed(t *testing.T) {
 	s := script{Router: New(maxDelay)}
 	for _, step := range []string{
 		"first old A 7", "close old B", "forward old B",
-		"first second A 7", "first third A 7", // their array now has room for one more
+		"first second A 7", "first third A 7", // Router.arrivals now has room for "next" without reallocating
 		"wait " + (2 * messageTTL).String(),
 	} {
 		s.step(t, step)

@@ -13,16 +13,16 @@ import (
 	"weak"
 )
 
-// maxDelay is the argument of New that a relay has by default.
+// maxDelay is the value that a relay passes to New by default.
 const maxDelay = 5 * time.Second
 
-// A script steps one Router by lines of text. An id that begins with "u" is on the topic u, any other on t.
+// A script drives one Router with text commands. A message whose id begins with "u" has the topic "u", any other "t".
 type script struct {
 	*Router
 	now time.Duration
 }
 
-// wait lets time pass, and ticks the Router when it asks for that.
+// wait advances the clock by d, and calls Tick whenever it is due.
 func (s *script) wait(d time.Duration) (out []Control) {
 	end := s.now + d
 	for s.Due() <= end {
@@ -33,6 +33,7 @@ func (s *script) wait(d time.Duration) (out []Control) {
 	return out
 }
 
+// step runs one command, and returns the Router's output as text. The comments below give the arguments.
 func (s *script) step(t *testing.T, line string) string {
 	f := append(strings.Fields(line), "", "", "")
 	id, peer := f[1], Peer(strings.TrimPrefix(f[2], "self"))
@@ -48,7 +49,7 @@ func (s *script) step(t *testing.T, line string) string {
 		s.Arrived(s.now, c)
 	case "valid": // ID
 		_, out = s.Accepted(s.now, id)
-	case "first": // arrives, and is valid
+	case "first": // ID PEER LABEL: "arrives" and then "valid"
 		s.Arrived(s.now, c)
 		_, out = s.Accepted(s.now, id)
 	case "duplicate":
@@ -66,7 +67,7 @@ func (s *script) step(t *testing.T, line string) string {
 		s.Asked(peer, id)
 	case "close":
 		s.Closed(peer, id)
-	case "begins", "ends": // PEER: a message on its stream
+	case "begins", "ends": // PEER: reading a message from PEER begins or ends
 		s.Reading(s.now, Peer(f[1]), f[0] == "begins")
 	case "remove": // PEER
 		s.Remove(Peer(f[1]))
@@ -85,7 +86,7 @@ func (s *script) step(t *testing.T, line string) string {
 	return strings.Join(words, "; ")
 }
 
-// Each line of a trace is a step, and after "->" all that the Router answers.
+// Each line of a trace is a command for script.step. The expected output, if any, follows "->".
 var traces = map[string]string{
 	"a duplicate closes its link": `
 		first m1 A 7
@@ -310,7 +311,8 @@ func TestTraces(t *testing.T) {
 	}
 }
 
-// TestFreshLabels: a peer that fills the table keeps neither a busy publisher nor a new one from its tree.
+// A peer that fills the route table with fresh labels evicts idle routes. A busy publisher must keep its route, and a
+// new publisher must still get one.
 func TestFreshLabels(t *testing.T) {
 	s := script{Router: New(maxDelay)}
 	expect := func(step, want string) {
@@ -334,7 +336,7 @@ func TestFreshLabels(t *testing.T) {
 	expect("forward idle B", "sent")
 }
 
-// TestRemovedLinksKeepNothing: a message refers to the links of its announcers, also when they have left.
+// message.announcedBy can outlive a removed peer. That peer's link must not keep expired messages in memory.
 func TestRemovedLinksKeepNothing(t *testing.T) {
 	s := script{Router: New(maxDelay)}
 	for _, step := range []string{"first old A 7", "close old B", "forward old B", "wait 10ms", "first new A 7", "have new B", "remove B", "wait 9995ms"} {
@@ -347,30 +349,30 @@ func TestRemovedLinksKeepNothing(t *testing.T) {
 	}
 }
 
-// FuzzRouter takes any steps in any order, two bytes for each. Afterwards the Router has announced each copy
-// that it has withheld, has asked for each message that it lacks, and comes to rest.
+// FuzzRouter calls the Router's methods in any order, with two input bytes per call. Afterwards the Router must have
+// announced each withheld copy and requested each missing message, and must have no Tick due.
 func FuzzRouter(f *testing.F) {
 	f.Add([]byte{0, 0x40, 1, 0, 2, 0x50, 3, 0x10, 5, 0x10, 6, 0x21, 8, 3, 4, 0x10, 7, 0x20, 8, 255})
 	f.Fuzz(func(t *testing.T, steps []byte) {
-		type debt struct {
+		type dueControl struct {
 			Kind
-			to Peer // empty with Want: any announcer will do
+			to Peer // empty for a Want, which may go to any announcer
 			id string
 		}
 		r := script{Router: New(maxDelay)}
-		owed, holds := make(map[debt]bool), make(map[debt]bool)
-		pay := func(out []Control) {
+		owed, peerHas := make(map[dueControl]bool), make(map[dueControl]bool)
+		markSent := func(out []Control) {
 			for _, c := range out {
 				for _, id := range c.IDs {
-					delete(owed, debt{c.Kind, c.To, id})
-					delete(owed, debt{c.Kind, "", id})
+					delete(owed, dueControl{c.Kind, c.To, id})
+					delete(owed, dueControl{c.Kind, "", id})
 				}
 			}
 		}
 		for step := range slices.Chunk(steps[:len(steps)&^1], 2) {
 			arg, now := step[1], r.now
 			c := Copy{ID: strconv.Itoa(int(arg & 7)), Topic: simTopics[arg>>3&1], From: Peer('A' + rune(arg>>4&3)), Label: Label(arg >> 6)}
-			have, want := debt{Have, c.From, c.ID}, debt{Want, "", c.ID}
+			have, want := dueControl{Have, c.From, c.ID}, dueControl{Want, "", c.ID}
 			switch step[0] % 9 {
 			case 0:
 				r.Arrived(now, c)
@@ -388,29 +390,29 @@ func FuzzRouter(f *testing.F) {
 				if r.Withhold(now, c.ID, c.From) {
 					owed[have] = true
 				} else {
-					pay(r.Along(now, c.From))
+					markSent(r.Along(now, c.From))
 				}
 			case 6:
-				holds[have] = true
+				peerHas[have] = true
 				if known := r.wantByID[c.ID] != nil || r.messages[c.ID] != nil; r.Announced(now, c.From, c.ID) && !known {
 					owed[want] = true
 				}
 			case 7:
 				r.Remove(c.From)
-				maps.DeleteFunc(owed, func(d debt, _ bool) bool { return d.to == c.From })
+				maps.DeleteFunc(owed, func(d dueControl, _ bool) bool { return d.to == c.From })
 			case 8:
-				pay(r.wait(time.Duration(arg) * minTickInterval))
+				markSent(r.wait(time.Duration(arg) * minTickInterval))
 			}
 		}
-		pay(r.wait(MaxRepair))
-		maps.DeleteFunc(owed, func(d debt, _ bool) bool { return holds[d] })
+		markSent(r.wait(MaxRepair))
+		maps.DeleteFunc(owed, func(d dueControl, _ bool) bool { return peerHas[d] })
 		if len(owed) > 0 || r.Due() != Never {
 			t.Errorf("the Router owes %v, and is due at %v", owed, r.Due())
 		}
 	})
 }
 
-// TestBounds overfills each table. The Router then leaves the work to gossipsub, and recovers.
+// TestBounds overfills each of the Router's tables. The Router must fall back to plain gossipsub, and later recover.
 func TestBounds(t *testing.T) {
 	r := New(maxDelay)
 	accept := func(now time.Duration, id string, label Label) Label {
