@@ -46,7 +46,7 @@ func TestApplicationIsWaitedFor(t *testing.T) {
 		t.Run(name+" and a slow stage", func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				// The store's queue alone could overflow the application's.
-				o := Options{AllowNoPeers: true, Subscription: queue, Application: []Stage{takes(500 * time.Millisecond)}}
+				o := Options{AllowNoPeers: true, Subscription: queue, Application: []Stage{sleepStage(500 * time.Millisecond)}}
 				n, stop := startBehindStore(t, o, 4*queue, time.Millisecond)
 				finish := n.runApplication()
 				send(n)

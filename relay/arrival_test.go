@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// The store learns when a message arrived and from whom, also if the message has waited for it.
+// The store gets a message's sender and time of arrival, even if the message has had to wait for the store.
 func TestArrival(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// TestBackoffOutlastsRestart: a node that was pruned before it crashed does not graft that peer, on a
-// configured topic or one joined later, and still heeds its announcements.
+// After a crash, a node does not graft a peer that had pruned it, whether the topic is configured or joined later. The
+// node still answers that peer's IHAVEs.
 func TestBackoffOutlastsRestart(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const later, other = topicB, "/waku/2/rs/0/2"
@@ -30,32 +30,32 @@ func TestBackoffOutlastsRestart(t *testing.T) {
 		p2ptest.Poll(t, "the file", func() bool { _, err := os.Stat(o.BackoffFile); return err == nil })
 
 		o.Topics = []string{topicA, other}
-		n := start(t, o) // the first has not stopped, and so has saved nothing at its end
+		n := start(t, o) // like a crash: the first node has not saved its backoffs at shutdown
 		l := listenOn(t, h, n)
-		l.write(&pubsubpb.RPC{Subscriptions: announcement(true, topicA, later)})
+		l.write(&pubsubpb.RPC{Subscriptions: subOpts(true, topicA, later)})
 		n.awaitPeers(1)
 		if err := n.Join(later); err != nil {
 			t.Fatal(err)
 		}
 		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(later), MessageIDs: []string{"id"}}}}})
-		l.subscribe(other) // the heartbeat that grafts this would graft the others
-		var said []string
+		l.subscribe(other) // a wrong GRAFT would come in the same heartbeat as this topic's
+		var controls []string
 		l.await("IWANT, or no GRAFT", func(rpc *pubsubpb.RPC) bool {
 			for _, graft := range rpc.GetControl().GetGraft() {
-				said = append(said, "graft "+graft.GetTopicID())
+				controls = append(controls, "graft "+graft.GetTopicID())
 			}
 			for _, want := range rpc.GetControl().GetIwant() {
-				said = append(said, "want "+want.GetMessageIDs()[0])
+				controls = append(controls, "want "+want.GetMessageIDs()[0])
 			}
-			return slices.Contains(said, "graft "+other) && slices.Contains(said, "want id")
+			return slices.Contains(controls, "graft "+other) && slices.Contains(controls, "want id")
 		})
-		if slices.Contains(said, "graft "+topicA) || slices.Contains(said, "graft "+later) {
-			t.Errorf("grafted during a backoff: %q", said)
+		if slices.Contains(controls, "graft "+topicA) || slices.Contains(controls, "graft "+later) {
+			t.Errorf("grafted during a backoff: %q", controls)
 		}
 	})
 }
 
-// TestBackoffOfOwnPrune: a peer holds a node to the backoff of the node's own PRUNE too.
+// A node also saves the backoff of a PRUNE that it has sent, because the peer enforces that backoff too.
 func TestBackoffOfOwnPrune(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		log := make(p2ptest.Log, 100)
@@ -69,7 +69,7 @@ func TestBackoffOfOwnPrune(t *testing.T) {
 		l.graft(topicA)
 		l.send(topicA, garbage(1)...)
 		l.await("PRUNE", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetPrune()) > 0 })
-		n.settle()
+		n.closeAndCheck()
 
 		after := start(t, o)
 		if after.backoffs.allows(l.host.ID(), topicA) {
@@ -78,8 +78,8 @@ func TestBackoffOfOwnPrune(t *testing.T) {
 	})
 }
 
-// TestNoPruneAtStop: while a node waits for one peer to read, gossipsub opens a new stream to another
-// that has. A PRUNE on it would put the node's next start into a backoff that it has not saved.
+// While a stopping node waits for a slow peer, gossipsub opens a new stream to a peer that has read everything. A PRUNE
+// on that stream would start a backoff that the node has not saved for its next run.
 func TestNoPruneAtStop(t *testing.T) {
 	for _, network := range []Network{NetworkMsgpath, NetworkWaku} {
 		t.Run(network.String(), func(t *testing.T) {
@@ -89,10 +89,10 @@ func TestNoPruneAtStop(t *testing.T) {
 }
 
 func requireNoPruneAtStop(t *testing.T, network Network) {
-	g := newGate(t) // holds the node when it has left the topic
+	g := newGate(t) // keeps Close waiting after the node has left the topic
 	n := start(t, Options{Network: network, Stages: []Stage{g.pass}})
 	defer g.open()
-	slow := suspend(t, n)
+	slow := addStuckPeer(t, n)
 	n.publish(topicA, sample(0, 8))
 	g.waiting.wait(t, "messages", 1)
 	l := listen(t, n)
@@ -100,7 +100,7 @@ func requireNoPruneAtStop(t *testing.T, network Network) {
 	n.waitMesh(topicA, 2)
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
-	synctest.Wait() // the stream to l has ended, and the node waits for the other
+	synctest.Wait() // the stream to l has ended, and the node waits for slow
 	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).graft(topicA)
 	time.Sleep(time.Second)
 	slow.resume()
@@ -117,7 +117,7 @@ func requireNoPruneAtStop(t *testing.T, network Network) {
 	}
 }
 
-// A peer forgets its backoffs when it restarts, and grafts again. It keeps its score, and is still heard.
+// A restarted peer forgets its backoffs and grafts early. It is not penalised, and its IHAVEs are still answered.
 func TestPeerThatForgetsBackoffs(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{Network: NetworkWaku})
@@ -143,7 +143,7 @@ func TestPeerThatForgetsBackoffs(t *testing.T) {
 
 func TestLowScoreIsLogged(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		ignored := logged{"peer's gossip is ignored for its score", new(count)}
+		ignored := logCounter{"peer's gossip is ignored for its score", new(count)}
 		n := start(t, Options{Network: NetworkWaku, Logger: slog.New(ignored)})
 		l := listen(t, n)
 		l.graft(topicA)

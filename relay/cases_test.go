@@ -23,7 +23,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// TestPublishJoinLeaveAtOnce: logos-messaging/logos-delivery-go#1070.
+// Concurrent calls of Publish, Join and Leave lose no published message (logos-messaging/logos-delivery-go#1070).
 func TestPublishJoinLeaveAtOnce(t *testing.T) {
 	topics := []string{"/t/0", "/t/1", "/t/2", "/t/3"}
 	n := start(t, Options{AllowNoPeers: true})
@@ -37,12 +37,12 @@ func TestPublishJoinLeaveAtOnce(t *testing.T) {
 				name := topics[(g+i/8)%len(topics)]
 				switch i % 8 {
 				case 0:
-					expectError(t, n.Join(name), ErrJoined)
+					expectNilOr(t, n.Join(name), ErrJoined)
 				case 7:
-					expectError(t, n.Leave(name), ErrNotJoined)
+					expectNilOr(t, n.Leave(name), ErrNotJoined)
 				default:
 					_, err := n.Publish(t.Context(), name, sample(1000*g+i, 8))
-					expectError(t, err, ErrNotJoined)
+					expectNilOr(t, err, ErrNotJoined)
 					if err == nil {
 						published.Add(1)
 					}
@@ -54,7 +54,7 @@ func TestPublishJoinLeaveAtOnce(t *testing.T) {
 	if _, err := n.Publish(t.Context(), "/t/other", sample(0, 8)); !errors.Is(err, ErrNotJoined) {
 		t.Errorf("publish on a topic never joined: %v", err)
 	}
-	n.settle()
+	n.closeAndCheck()
 	var delivered uint64
 	for _, s := range n.Stats() {
 		delivered += s.Delivered
@@ -64,36 +64,35 @@ func TestPublishJoinLeaveAtOnce(t *testing.T) {
 	}
 }
 
-// expectError reports an error that does not wrap want.
-func expectError(t *testing.T, err, want error) {
+func expectNilOr(t *testing.T, err, want error) {
 	t.Helper()
 	if err != nil && !errors.Is(err, want) {
 		t.Errorf("%v, want none or %v", err, want)
 	}
 }
 
-// TestSizeLimit: libp2p/go-libp2p-pubsub#189. The limit is on the encoding. What
-// a remote peer sends beyond it is refused in TestBadMessages.
+// The size limit applies to the encoded message, not its payload (libp2p/go-libp2p-pubsub#189). TestBadMessages covers
+// oversized messages from peers.
 func TestSizeLimit(t *testing.T) {
 	const limit = 150 * 1024
 	a, b := pair(t, Options{}, Options{})
-	want := a.publish(topicA, exactly(t, limit))
+	want := a.publish(topicA, sampleOfSize(t, limit))
 	b.passed.wait(t, "deliveries", 1)
 	if got := b.delivered(); !slices.Equal(got, []message.Hash{want}) {
 		t.Errorf("delivered %v, want %v", got, want)
 	}
-	if _, err := a.Publish(t.Context(), topicA, exactly(t, limit+1)); !errors.Is(err, message.ErrTooLarge) {
+	if _, err := a.Publish(t.Context(), topicA, sampleOfSize(t, limit+1)); !errors.Is(err, message.ErrTooLarge) {
 		t.Errorf("%d bytes encoded: %v", limit+1, err)
 	}
 	if _, err := a.Publish(t.Context(), topicA, sample(0, limit)); !errors.Is(err, message.ErrTooLarge) {
 		t.Errorf("%d bytes of payload: %v", limit, err)
 	}
-	if s := a.on(topicA); s.PublishRefused != 2 || s.Published != 1 {
+	if s := a.stats(topicA); s.PublishRefused != 2 || s.Published != 1 {
 		t.Errorf("want 2 refused: %+v", s)
 	}
 }
 
-// TestSameBytesOnTwoTopics: ChainSafe/lodestar#9070.
+// The same bytes on two topics are two messages, with different hashes (ChainSafe/lodestar#9070).
 func TestSameBytesOnTwoTopics(t *testing.T) {
 	topics := []string{topicA, topicB}
 	a, b := start(t, Options{Topics: topics}), start(t, Options{Topics: topics})
@@ -109,11 +108,10 @@ func TestSameBytesOnTwoTopics(t *testing.T) {
 	}
 }
 
-// TestCopiesInParallel: libp2p/go-libp2p-pubsub#173. Copies that come while the
-// first is in validation.
+// Copies that arrive while the first is being validated count as duplicates (libp2p/go-libp2p-pubsub#173).
 func TestCopiesInParallel(t *testing.T) {
 	g, counts := newGate(t), counters.New()
-	opts, store := withShelf(Options{Counts: counts, Validators: []Validator{g.pass}})
+	opts, store := withMemStore(Options{Counts: counts, Validators: []Validator{g.pass}})
 	n := start(t, opts)
 	store.relay = n.Relay
 	for range 5 {
@@ -121,8 +119,8 @@ func TestCopiesInParallel(t *testing.T) {
 	}
 	n.seen[Received].wait(t, "copies", 5)
 	g.open()
-	n.drained(t, topicA)
-	n.settle()
+	n.awaitValidation(t, topicA)
+	n.closeAndCheck()
 	if n.passed.load() != 1 || len(store.stored) != 1 || store.known != 0 {
 		t.Errorf("handled %d times, stored %d, stored before %d", n.passed.load(), len(store.stored), store.known)
 	}
@@ -130,20 +128,19 @@ func TestCopiesInParallel(t *testing.T) {
 	if got := bySite(counters.Load(counts))[locktest.SiteName(siteValidator)].Decodes; counters.Enabled && got != validations {
 		t.Errorf("%d validations, %d decodes", validations, got)
 	}
-	if s := n.on(topicA); s.Received != 5 || s.Duplicates != 4 {
+	if s := n.stats(topicA); s.Received != 5 || s.Duplicates != 4 {
 		t.Errorf("want 4 duplicates: %+v", s)
 	}
 }
 
-// TestForeignValidatorData: libp2p/go-libp2p-pubsub#231. Whatever another
-// validator left there.
+// Inject ignores whatever another validator has left in ValidatorData (libp2p/go-libp2p-pubsub#231).
 func TestForeignValidatorData(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			n := start(t, Options{Path: path})
 			other := message.Wrap(counters.Set{}, message.Format{}, topicB, encode(t, sample(99, 8)))
 			for i, data := range []any{nil, 42, "text", struct{}{}, (*message.Envelope)(nil), other} {
-				m := received(topicA, encode(t, sample(i, 8)))
+				m := gossipMessage(topicA, encode(t, sample(i, 8)))
 				m.ValidatorData = data
 				if err := n.Inject(t.Context(), m); err != nil {
 					t.Errorf("%T: %v", data, err)
@@ -157,8 +154,8 @@ func TestForeignValidatorData(t *testing.T) {
 	}
 }
 
-// TestPublishAfterIgnore: libp2p/go-libp2p-pubsub#719. What was ignored when a
-// peer sent it can be published: the validators are asked again.
+// A peer's message that a validator has ignored can still be published, and is validated again
+// (libp2p/go-libp2p-pubsub#719).
 func TestPublishAfterIgnore(t *testing.T) {
 	var calls atomic.Int64
 	ignoreFirst := func(context.Context, *message.Envelope) error {
@@ -170,16 +167,16 @@ func TestPublishAfterIgnore(t *testing.T) {
 	n := start(t, Options{AllowNoPeers: true, Validators: []Validator{ignoreFirst}})
 	dial(t, n).send(topicA, encode(t, sample(0, 8)))
 	n.seen[Received].wait(t, "copies", 1)
-	n.drained(t, topicA)
+	n.awaitValidation(t, topicA)
 	n.publish(topicA, sample(0, 8))
 	n.passed.wait(t, "deliveries", 1)
-	n.settle()
-	if s := n.on(topicA); calls.Load() != 2 || s.Causes[RejectIgnored] != 1 || s.Delivered != 1 {
+	n.closeAndCheck()
+	if s := n.stats(topicA); calls.Load() != 2 || s.Causes[RejectIgnored] != 1 || s.Delivered != 1 {
 		t.Errorf("validators ran %d times: %+v", calls.Load(), s)
 	}
 }
 
-// TestPublishSoak: libp2p/go-libp2p-pubsub#624.
+// Concurrent calls of Publish neither lose nor duplicate a message (libp2p/go-libp2p-pubsub#624).
 func TestPublishSoak(t *testing.T) {
 	const workers, each = 8, 60
 	for _, path := range paths {
@@ -198,17 +195,16 @@ func TestPublishSoak(t *testing.T) {
 			publishing.Wait()
 			a.passed.wait(t, "own deliveries", workers*each)
 			b.passed.wait(t, "deliveries", workers*each)
-			a.settle()
-			b.settle()
-			if s := b.on(topicA); s.Delivered != workers*each || s.Received != s.Delivered {
+			a.closeAndCheck()
+			b.closeAndCheck()
+			if s := b.stats(topicA); s.Delivered != workers*each || s.Received != s.Delivered {
 				t.Errorf("%d published: %+v", workers*each, s)
 			}
 		})
 	}
 }
 
-// TestOneLocalDelivery: libp2p/go-libp2p-pubsub#65. The node published to and its
-// peers send nothing back.
+// A publisher delivers its own message once, and its peer does not send it back (libp2p/go-libp2p-pubsub#65).
 func TestOneLocalDelivery(t *testing.T) {
 	a, b := pair(t, Options{}, Options{})
 	for i := range 5 {
@@ -217,22 +213,22 @@ func TestOneLocalDelivery(t *testing.T) {
 	}
 	a.passed.wait(t, "deliveries to A", 10)
 	b.passed.wait(t, "deliveries to B", 10)
-	a.settle()
-	b.settle()
+	a.closeAndCheck()
+	b.closeAndCheck()
 	for _, n := range []*node{a, b} {
-		if s := n.on(topicA); s.Delivered != 10 || s.Received != 5 || n.passed.load() != 10 {
+		if s := n.stats(topicA); s.Delivered != 10 || s.Received != 5 || n.passed.load() != 10 {
 			t.Errorf("5 published, 5 received: %+v", s)
 		}
 	}
 }
 
-// TestEveryValidatorOnce: logos-messaging/logos-delivery-go's topicValidator
-// appended to a slice that topics shared.
+// Each validator runs once per message, even in concurrent validations. The slices have spare capacity because
+// logos-messaging/logos-delivery-go's topicValidator appended to a slice that topics shared.
 func TestEveryValidatorOnce(t *testing.T) {
 	const parallel = 8
 	var together sync.WaitGroup
 	together.Add(parallel)
-	meet := func(context.Context, *message.Envelope) error { // until all are being validated
+	barrier := func(context.Context, *message.Envelope) error { // waits until all messages are in validation
 		together.Done()
 		together.Wait()
 		return nil
@@ -247,7 +243,7 @@ func TestEveryValidatorOnce(t *testing.T) {
 			return nil
 		}
 	}
-	opts := Options{Validators: append(make([]Validator, 0, 4), meet)}
+	opts := Options{Validators: append(make([]Validator, 0, 4), barrier)}
 	validators := append(make([]Validator, 0, 4), called("first"), called("second"), called("third"))
 	n := start(t, opts)
 	if err := n.Join(topicB, validators...); err != nil {
@@ -267,8 +263,7 @@ func TestEveryValidatorOnce(t *testing.T) {
 	}
 }
 
-// TestReplyFromStage: tendermint/tendermint#951. A stage that publishes to the
-// topic that it reads, with a subscription of one.
+// A stage can publish to its own topic without a deadlock, even with a queue of one (tendermint/tendermint#951).
 func TestReplyFromStage(t *testing.T) {
 	var n *node
 	var published atomic.Int64
@@ -284,12 +279,11 @@ func TestReplyFromStage(t *testing.T) {
 	n.passed.wait(t, "deliveries", 20)
 }
 
-// TestWitness: the last stage of the tests sees a message that an earlier one
-// changed.
+// checkUnmodified detects a changed message. The other tests rely on it, through node.lastStage.
 func TestWitness(t *testing.T) {
 	for _, path := range paths {
 		env := message.Wrap(counters.Set{}, message.Format{Decoder: path.decoder()}, topicA, encode(t, sample(0, 8)))
-		if err := compare(message.Blake3, env); err != nil {
+		if err := checkUnmodified(message.Blake3, env); err != nil {
 			t.Errorf("%v: untouched: %v", path, err)
 		}
 		m, err := env.Message(siteAsk)
@@ -297,14 +291,14 @@ func TestWitness(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Timestamp = proto.Int64(1)
-		if err := compare(message.Blake3, env); err == nil {
+		if err := checkUnmodified(message.Blake3, env); err == nil {
 			t.Errorf("%v: a changed message passes", path)
 		}
 	}
 }
 
-// TestLargeAnswerToIWant: libp2p/go-libp2p-pubsub#307. The messages that a peer asks for do not fit
-// into one RPC. All of them come, in RPCs that a peer with our limit can read.
+// An answer to an IWANT that exceeds MaxRPCSize is split into RPCs within that limit, and no message is lost
+// (libp2p/go-libp2p-pubsub#307).
 func TestLargeAnswerToIWant(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages, size, limit = 12, 140 << 10, 1 << 20

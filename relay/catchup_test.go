@@ -16,51 +16,52 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// A tardyHost takes the peer's stream after it has opened its own, and pauses after its first write.
-type tardyHost struct{ host.Host }
+// A slowHost delays incoming streams, so that its own stream opens first. That stream pauses after its first write.
+type slowHost struct{ host.Host }
 
-func (h tardyHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
+func (h slowHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
 	h.Host.SetStreamHandler(id, func(s network.Stream) {
 		time.Sleep(20 * time.Millisecond)
 		handle(s)
 	})
 }
 
-func (h tardyHost) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
+func (h slowHost) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
 	s, err := h.Host.NewStream(ctx, p, ids...)
 	if err != nil {
 		return nil, err
 	}
-	return tardyStream{s, sync.OnceFunc(func() { time.Sleep(200 * time.Millisecond) })}, nil
+	return slowStream{s, sync.OnceFunc(func() { time.Sleep(200 * time.Millisecond) })}, nil
 }
 
-type tardyStream struct {
+type slowStream struct {
 	network.Stream
 	pause func()
 }
 
-func (s tardyStream) Write(b []byte) (int, error) {
+func (s slowStream) Write(b []byte) (int, error) {
 	defer s.pause()
 	return s.Stream.Write(b)
 }
 
-// TestSecondGreetingBringsNoCopies: the greeting comes after the mesh has formed, while messages are queued.
+// A greeting is the RPC with a node's subscriptions. Here a second one is sent after the mesh has formed, while
+// messages are queued. It must not make the peer request those messages and get them twice.
 func TestSecondGreetingBringsNoCopies(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		a, b := startOn(t, tardyHost{p2ptest.Host(t)}, Options{}), start(t, Options{})
+		a, b := startOn(t, slowHost{p2ptest.Host(t)}, Options{}), start(t, Options{})
 		p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: time.Millisecond, BitsPerSecond: 20_000_000})
 		p2ptest.Connect(t, a.host, b.host)
 		a.waitMesh(topicA, 1)
 		b.waitMesh(topicA, 1)
 		a.burst(0, 5, 10_000)
 		time.Sleep(5 * time.Second)
-		if s := b.on(topicA); s.Delivered != 5 || s.Received != 5 {
+		if s := b.stats(topicA); s.Delivered != 5 || s.Received != 5 {
 			t.Errorf("5 published, %d delivered, %d received", s.Delivered, s.Received)
 		}
 	})
 }
 
-// TestSecondGreetingGetsNoCatchUp: a peer that repeats its subscription on its first stream has missed nothing.
+// A peer that repeats its subscription on its first stream has missed nothing, so it gets no IHAVE.
 func TestSecondGreetingGetsNoCatchUp(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{})
@@ -81,8 +82,8 @@ func TestSecondGreetingGetsNoCatchUp(t *testing.T) {
 	})
 }
 
-// TestCatchUpBehindALaggingRouter: the router reads a subscription from the peer's old stream after the new one has
-// begun, and then forgets it. So the subscription on the new stream only looks like a second greeting.
+// gossipsub lags: it reads a subscription from the peer's old stream after the new stream has begun, and then forgets
+// it. The subscription on the new stream looks like a repeat, but the peer must get an IHAVE of what it has missed.
 func TestCatchUpBehindALaggingRouter(t *testing.T) {
 	for name, endsFirst := range map[string]bool{"the old stream is replaced": false, "the old stream has ended": true} {
 		t.Run(name, func(t *testing.T) {

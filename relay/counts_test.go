@@ -25,9 +25,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// batch is a number of messages and the bytes each kind of event is given. An id
-// is given those that a message hash is charged for only where none shares its
-// pass.
+// A batch is n messages, with the total bytes that it takes to encode or decode them, hash them, compute their gossip
+// ids, and copy their payloads. idHashed includes the payloads: see withSharedDigest.
 type batch struct{ n, encoded, hashed, idHashed, copied uint64 }
 
 func (b *batch) add(m *pb.WakuMessage, topic string) {
@@ -39,8 +38,8 @@ func (b *batch) add(m *pb.WakuMessage, topic string) {
 	b.copied += payload
 }
 
-// sharing returns b without the payloads in its ids, if a node of macro charges them to a message hash.
-func (b batch) sharing(t *testing.T, path Path, a message.Algorithm, node string) batch {
+// withSharedDigest subtracts the payloads from b.idHashed if the node charges them to the message hash instead.
+func (b batch) withSharedDigest(t *testing.T, path Path, a message.Algorithm, node string) batch {
 	t.Helper()
 	if a == message.Blake3 && sharesDigest(t, path, node) {
 		b.idHashed -= b.copied
@@ -48,8 +47,8 @@ func (b batch) sharing(t *testing.T, path Path, a message.Algorithm, node string
 	return b
 }
 
-// sharesDigest reports whether msgpath.lock says that a node of macro reads each payload once for both its id and
-// its hash. The id is then charged only for the few other bytes.
+// sharesDigest reports whether, according to msgpath.lock, a node of the macro scenario hashes each payload once for
+// both the gossip id and the message hash. The id is then charged only for the bytes outside the payload.
 func sharesDigest(t *testing.T, path Path, node string) bool {
 	t.Helper()
 	series := verdict.Series{Scenario: "macro", Path: path.String()}
@@ -57,8 +56,8 @@ func sharesDigest(t *testing.T, path Path, node string) bool {
 	return locktest.Count(t, series, node, event.IDHash.BytesMetric()) < wholeMessage/2
 }
 
-// expect returns the counts of a batch at the sites of this package: msgpath.lock says how
-// often each event happens for one message on a path at a node.
+// expect returns the counts that b should cause at this package's call sites. It multiplies b by the counts per message
+// in msgpath.lock.
 func (b batch) expect(t *testing.T, scenario string, path Path, node string) map[string]counters.Counts {
 	t.Helper()
 	lock, err := verdict.Read(msgpath.Lock)
@@ -118,7 +117,7 @@ func testCounts(t *testing.T, path Path, hash message.Algorithm, level slog.Leve
 	countsA, countsB := counters.New(), counters.New()
 	app := func(context.Context, *message.Envelope) error { return nil }
 	optsA := Options{Counts: countsA, Path: path, Hash: hash, Logger: logger, RouterLogger: logger, Stages: []Stage{app}}
-	optsB, store := withShelf(Options{Counts: countsB, Path: path, Hash: hash, Logger: logger, RouterLogger: logger, Stages: []Stage{storesync, app}})
+	optsB, store := withMemStore(Options{Counts: countsB, Path: path, Hash: hash, Logger: logger, RouterLogger: logger, Stages: []Stage{askHash, app}})
 	a, b := start(t, optsA), start(t, optsB)
 	store.relay = b.Relay
 	p2ptest.Connect(t, a.host, b.host)
@@ -146,8 +145,8 @@ func testCounts(t *testing.T, path Path, hash message.Algorithm, level slog.Leve
 		checkUncounted(t, countsA, countsB)
 		return
 	}
-	checkCounts(t, "A", countsA, sent.sharing(t, path, hash, "A").expect(t, "macro", path, "A"))
-	checkCounts(t, "B", countsB, sent.sharing(t, path, hash, "B").expect(t, "macro", path, "B"))
+	checkCounts(t, "A", countsA, sent.withSharedDigest(t, path, hash, "A").expect(t, "macro", path, "A"))
+	checkCounts(t, "B", countsB, sent.withSharedDigest(t, path, hash, "B").expect(t, "macro", path, "B"))
 }
 
 func checkUncounted(t *testing.T, sets ...counters.Set) {
@@ -169,7 +168,8 @@ func checkCounts(t *testing.T, node string, s counters.Set, want map[string]coun
 	}
 }
 
-// checkAtMost limits the counts at a site, on a route that msgpath.lock does not have. A saving passes.
+// checkAtMost fails if site has counted nothing, or more than limit. It is for cases that msgpath.lock does not cover.
+// Lower counts pass, so that an optimisation does not break the test.
 func checkAtMost(t *testing.T, s counters.Set, site counters.Site, limit counters.Counts) {
 	t.Helper()
 	if !counters.Enabled {
@@ -192,18 +192,18 @@ func TestInjectCounts(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			counts := counters.New()
-			opts, store := withShelf(Options{Counts: counts, Path: path, Stages: []Stage{storesync}})
+			opts, store := withMemStore(Options{Counts: counts, Path: path, Stages: []Stage{askHash}})
 			n := start(t, opts)
 			store.relay = n.Relay
 			var sent batch
 			for i := range 10 {
 				m := sample(i, 5_000)
 				sent.add(m, topicA)
-				if err := n.Inject(t.Context(), received(topicA, encode(t, m))); err != nil {
+				if err := n.Inject(t.Context(), gossipMessage(topicA, encode(t, m))); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if got := n.on(topicA); got.Delivered != 10 || got.Received != 10 || n.passed.load() != 10 {
+			if got := n.stats(topicA); got.Delivered != 10 || got.Received != 10 || n.passed.load() != 10 {
 				t.Errorf("10 injected: %+v", got)
 			}
 			if n.seen[Received].load()+n.seen[Validated].load()+n.seen[Sent].load() != 0 {
@@ -218,36 +218,36 @@ func TestInjectCounts(t *testing.T) {
 	}
 }
 
-// received returns data as gossipsub hands it on.
-func received(topic string, data []byte) *pubsub.Message {
+// gossipMessage wraps data as gossipsub does for a received message.
+func gossipMessage(topic string, data []byte) *pubsub.Message {
 	return &pubsub.Message{Message: &pubsubpb.Message{Topic: proto.String(topic), Data: data}}
 }
 
-// TestObservations has the observers told the same events at every path, with
-// message and hash only where each is handed bytes.
+// Observers get the same events on every path. Only PathBaseline, which decodes for each event, also gives them the
+// message and, except for Received, its hash.
 func TestObservations(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				type told struct {
+				type observed struct {
 					Event         Event
 					Size          int
 					Message, Hash bool
 				}
-				seen := make(chan told, 16)
+				seen := make(chan observed, 16)
 				observe := func(o Observation) {
-					seen <- told{o.Event, o.Size, o.Message != nil, o.Hash != message.Hash{}}
+					seen <- observed{o.Event, o.Size, o.Message != nil, o.Hash != message.Hash{}}
 				}
 				a, b := pair(t, Options{Path: path, Observers: []Observer{observe}}, Options{Path: path, Observers: []Observer{observe}})
 				m := sample(0, 100)
 				a.publish(topicA, m)
 				b.passed.wait(t, "deliveries", 1)
 				a.seen[Sent].wait(t, "copies sent", 1)
-				size, stage := proto.Size(m), path == PathBaseline
-				want := map[Event]told{
-					Received:  {Received, size, stage, false},
-					Validated: {Validated, size, stage, stage},
-					Sent:      {Sent, size, stage, stage},
+				size, decoded := proto.Size(m), path == PathBaseline
+				want := map[Event]observed{
+					Received:  {Received, size, decoded, false},
+					Validated: {Validated, size, decoded, decoded},
+					Sent:      {Sent, size, decoded, decoded},
 				}
 				for range want {
 					got := <-seen

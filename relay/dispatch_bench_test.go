@@ -17,8 +17,8 @@ func BenchmarkInject(b *testing.B) {
 	for _, path := range paths {
 		b.Run("path="+path.String(), func(b *testing.B) {
 			counts := counters.New()
-			o := Options{Counts: counts, Path: path, Topics: []string{topicA}, Stages: []Stage{storesync}}
-			store := new(forgetful)
+			o := Options{Counts: counts, Path: path, Topics: []string{topicA}, Stages: []Stage{askHash}}
+			store := new(discardStore)
 			o.Store = store.store
 			r := run(b, o)
 			store.relay = r
@@ -27,7 +27,7 @@ func BenchmarkInject(b *testing.B) {
 			b.ReportAllocs()
 			before := counters.Total(counters.Load(counts))
 			for b.Loop() {
-				if err := r.Inject(b.Context(), received(topicA, data)); err != nil {
+				if err := r.Inject(b.Context(), gossipMessage(topicA, data)); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -40,7 +40,7 @@ func BenchmarkInject(b *testing.B) {
 	}
 }
 
-// BenchmarkGossipID is what gossipsub pays for each copy in its event loop.
+// BenchmarkGossipID measures what gossipsub pays for each copy in its event loop.
 func BenchmarkGossipID(b *testing.B) {
 	data := encode(b, sample(0, 50_000))
 	b.SetBytes(int64(len(data)))
@@ -52,10 +52,10 @@ func BenchmarkGossipID(b *testing.B) {
 	}
 }
 
-// forgetful is a store that asks for the hash and keeps nothing.
-type forgetful struct{ relay *Relay }
+// discardStore is a store that asks for the hash and keeps nothing.
+type discardStore struct{ relay *Relay }
 
-func (f *forgetful) store(ctx context.Context, env *message.Envelope) error {
+func (f *discardStore) store(ctx context.Context, env *message.Envelope) error {
 	if _, err := env.Hash(siteArchive); err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (f *forgetful) store(ctx context.Context, env *message.Envelope) error {
 	return nil
 }
 
-// run runs a Relay without a witness until the benchmark ends.
+// run runs a Relay until the benchmark ends, without the checking stage that start adds.
 func run(b *testing.B, o Options) *Relay {
 	b.Helper()
 	r, err := New(p2ptest.Host(b), o)

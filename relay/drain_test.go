@@ -7,31 +7,30 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
-// TestCloseDrains: what Publish has answered with nil reaches the peer, though the node ends
-// at once.
+// Every message that Publish has accepted reaches the peer, even if the node is closed right afterwards.
 func TestCloseDrains(t *testing.T) {
 	const messages = 600
 	a, b := pair(t, Options{}, Options{})
 	for i := range messages {
 		a.publish(topicA, sample(i, 1000))
 	}
-	a.settle()
+	a.closeAndCheck()
 	if err := a.host.Close(); err != nil {
 		t.Fatal(err)
 	}
 	b.passed.wait(t, "deliveries", messages)
 }
 
-// TestCloseWaitsForSlowPeer: a burst that fits into the stream's window leaves no queue, and the
-// peer still needs its time.
+// A burst that fits into the stream's flow-control window leaves the outbound queue empty. Close must still wait until
+// the peer has read it.
 func TestCloseWaitsForSlowPeer(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const rate = 400
 		messages := rate * int(peerio.LeastReadTime.Seconds()+1)
 		a, b := pair(t, Options{}, Options{PeerRate: rate})
 		a.burst(0, messages, 8)
-		a.settle()
+		a.closeAndCheck()
 		if err := a.host.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// startImpatient starts a node that soon takes a consumer for stalled.
+// startImpatient starts a node with a short stallTimeout.
 func startImpatient(t testing.TB, o Options) *node {
 	t.Helper()
 	n := unstarted(t, p2ptest.Host(t), o)
@@ -48,7 +48,7 @@ func awaitMesh(n, with *node) {
 	}
 }
 
-// burst publishes the messages numbered from up to to, as fast as Publish takes them.
+// burst publishes the samples numbered [from, to), as fast as Publish takes them.
 func (n *node) burst(from, to, size int) {
 	for i := from; i < to; i++ {
 		if _, err := n.Publish(n.t.Context(), topicA, sample(i, size)); err != nil {
@@ -58,12 +58,12 @@ func (n *node) burst(from, to, size int) {
 	}
 }
 
-// expectAll waits until each node has so many messages, and checks that none has dropped any.
+// expectAll waits until each node has delivered that many messages, and checks that none has dropped any.
 func expectAll(t *testing.T, messages int, nodes ...*node) {
 	t.Helper()
 	defer func() {
 		for i, n := range nodes {
-			if s := n.on(topicA); t.Failed() || s.Dropped()+s.SendDropped+s.SendLost > 0 {
+			if s := n.stats(topicA); t.Failed() || s.Dropped()+s.SendDropped+s.SendLost > 0 {
 				t.Errorf("node %d: %+v", i, s)
 			}
 		}
@@ -76,18 +76,17 @@ func expectAll(t *testing.T, messages int, nodes ...*node) {
 // burstSize is many times what the queues inside a node hold.
 const burstSize = 10_000
 
-// heavy marks a test with much traffic. With -short it runs only among the slow tests.
-func heavy(t *testing.T) {
+// markHeavy marks a test with much traffic. With -short it runs only among the slow tests.
+func markHeavy(t *testing.T) {
 	if testing.Short() {
 		testutil.Slow(t)
 	}
 }
 
-// TestBurst: with default options every node of a line gets all of a burst. The second node
-// reads twice as fast as the third, which has not dialed it. The sockets and the clock are real, so
-// that the time of the CPU counts.
+// With default options, every node in the chain a-b-c gets all of a burst. b reads twice as fast as c, because a node
+// doubles PeerRate for peers that it has dialed. Sockets and clock are real, so that CPU time matters.
 func TestBurst(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	t.Parallel()
 	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
 	connect(t, b, a)
@@ -96,10 +95,10 @@ func TestBurst(t *testing.T) {
 	expectAll(t, burstSize, a, b, c)
 }
 
-// TestBurstBeyondQueues: Publish slows down, so that a burst may be far longer than the queue to its
-// subscriber, also with many callers. A node that forwards needs a queue for what its next peer lags.
+// Publish slows down, so a burst may be far longer than the publisher's outbound queue, even with many callers. b keeps
+// the default outbound queue, because a forwarding node does not wait for the next peer.
 func TestBurstBeyondQueues(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const callers, each = 500, 6
 		o := Options{Subscription: 128, ValidateQueue: 128}
@@ -120,23 +119,23 @@ func TestBurstBeyondQueues(t *testing.T) {
 // A consumer is a stage or a validator.
 type consumer = func(context.Context, *message.Envelope) error
 
-// sluggish takes a millisecond for each fourth message, one at a time.
-func sluggish() consumer {
-	turn, calls := make(chan struct{}, 1), 0 // a goroutine that waits for a mutex stops virtual time
+// slowConsumer returns a consumer that handles one message at a time, and takes a millisecond for every fourth.
+func slowConsumer() consumer {
+	turn, calls := make(chan struct{}, 1), 0 // a lock; waiting for a sync.Mutex would stop virtual time
 	return func(ctx context.Context, _ *message.Envelope) error {
 		turn <- struct{}{}
 		defer func() { <-turn }()
 		if calls++; calls%4 == 0 {
-			_ = pause(ctx, time.Millisecond, nil) // its work
+			_ = pause(ctx, time.Millisecond, nil)
 		}
 		return nil
 	}
 }
 
-// TestSlowConsumers: a consumer that is slow and makes progress misses nothing, be it of RPCs
-// with more messages than a queue holds or of the node's own.
+// A slow consumer that makes progress misses no message, whether the node publishes them or a peer sends more in one
+// RPC than a queue holds.
 func TestSlowConsumers(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	const messages, peers = 3000, 2
 	for name, options := range map[string]func(consumer) Options{
 		"stage": func(slow consumer) Options { return Options{Stages: []Stage{slow}} },
@@ -147,7 +146,7 @@ func TestSlowConsumers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				o := options(sluggish())
+				o := options(slowConsumer())
 				o.PeerRate, o.AllowNoPeers = PeerRateOff, true
 				n := start(t, o)
 				var sending sync.WaitGroup
@@ -166,14 +165,13 @@ func TestSlowConsumers(t *testing.T) {
 	}
 }
 
-// TestSlowApplicationSlowsPublish: an application that takes more than a quarter of PeerRate
-// misses nothing.
+// An application misses no message if it consumes faster than a quarter of PeerRate.
 func TestSlowApplicationSlowsPublish(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 3000
 		var got count
-		n := start(t, Options{AllowNoPeers: true, Application: []Stage{sluggish(), func(context.Context, *message.Envelope) error {
+		n := start(t, Options{AllowNoPeers: true, Application: []Stage{slowConsumer(), func(context.Context, *message.Envelope) error {
 			got.add()
 			return nil
 		}}})
@@ -190,12 +188,12 @@ func TestSlowApplicationSlowsPublish(t *testing.T) {
 	})
 }
 
-// TestStalledStoreStillForwards: a node whose store is away forwards all messages, counts and
-// logs those that it drops, and refuses its own.
+// A node whose stage blocks, like an unavailable store, still forwards all messages. It counts and logs the ones that
+// it cannot deliver, and its Publish returns ErrBusy.
 func TestStalledStoreStillForwards(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages, queue = 200, 128
-		g, dropped := newGate(t), logged{"message not delivered", new(count)}
+		g, dropped := newGate(t), logCounter{"message not delivered", new(count)}
 		a, c := start(t, Options{}), start(t, Options{})
 		b := startImpatient(t, Options{Subscription: queue, Stages: []Stage{g.pass}, Logger: slog.New(dropped)})
 		connect(t, a, b)
@@ -209,13 +207,13 @@ func TestStalledStoreStillForwards(t *testing.T) {
 		}
 		g.open()
 		b.passed.wait(t, "deliveries", queue+1)
-		expectCauses(t, b.on(topicA), map[Cause]uint64{DropSubscription: messages - queue - 1})
+		expectCauses(t, b.stats(topicA), map[Cause]uint64{DropSubscription: messages - queue - 1})
 		b.publish(topicA, sample(messages, 8))
 		expectAll(t, messages+1, a, c)
 	})
 }
 
-// TestReplyInBurst: a stage that publishes does not wait for the queue that it empties.
+// A stage that publishes must not wait for room in the handler's queue, because the handler is waiting for the stage.
 func TestReplyInBurst(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 1000
@@ -227,24 +225,24 @@ func TestReplyInBurst(t *testing.T) {
 			}
 			return err
 		}
-		n = start(t, Options{AllowNoPeers: true, PeerRate: PeerRateOff, Subscription: 256, Stages: []Stage{sluggish(), reply}})
+		n = start(t, Options{AllowNoPeers: true, PeerRate: PeerRateOff, Subscription: 256, Stages: []Stage{slowConsumer(), reply}})
 		dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
 		expectAll(t, 2*messages, n)
 	})
 }
 
-// suspended is a subscriber that reads nothing until it is resumed.
-type suspended struct {
-	*wire
+// stuckPeer is a subscriber that reads nothing until it is resumed.
+type stuckPeer struct {
+	*rawPeer
 	resume  func()
-	streams count        // that it has begun to read
-	bytes   atomic.Int64 // of those that have ended
+	streams count        // streams that the peer has begun to read
+	bytes   atomic.Int64 // bytes read from the streams that have ended
 }
 
-func suspend(t *testing.T, n *node) *suspended {
+func addStuckPeer(t *testing.T, n *node) *stuckPeer {
 	t.Helper()
 	h, resumed := p2ptest.Host(t), make(chan struct{})
-	s := &suspended{resume: sync.OnceFunc(func() { close(resumed) })}
+	s := &stuckPeer{resume: sync.OnceFunc(func() { close(resumed) })}
 	t.Cleanup(s.resume)
 	h.SetStreamHandler(pubsub.GossipSubID_v11, func(stream network.Stream) {
 		<-resumed
@@ -253,14 +251,14 @@ func suspend(t *testing.T, n *node) *suspended {
 		s.bytes.Add(read)
 		_ = stream.Close()
 	})
-	s.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
+	s.rawPeer = dialFrom(t, h, n, pubsub.GossipSubID_v11)
 	s.graft(topicA)
 	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.gossip.ListPeers(topicA), h.ID()) && n.streams.Serves(h.ID()) })
 	return s
 }
 
-// TestPublishWaitsForOnlySubscriber: Publish overflows no queue. It waits under its context,
-// gives up on a peer that takes nothing, and goes on when the peer does.
+// If the only subscriber reads nothing, Publish waits instead of overflowing its queue. The wait ends with ErrBusy
+// after stallTimeout, or with the context's error. Publish works again once the peer reads.
 func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		fill := func(ctx context.Context, n *node) (err error) {
@@ -270,14 +268,14 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 			return err
 		}
 		impatient := startImpatient(t, Options{OutboundQueue: 256, Subscription: 64})
-		suspend(t, impatient)
+		addStuckPeer(t, impatient)
 		if err := fill(t.Context(), impatient); !errors.Is(err, ErrBusy) {
 			t.Errorf("publishing to a peer that takes nothing ended with %v, want ErrBusy", err)
 		}
 
 		n := unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
 		n.stallTimeout = time.Hour
-		only := suspend(t, n.run())
+		only := addStuckPeer(t, n.run())
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		if err := fill(ctx, n); !errors.Is(err, context.DeadlineExceeded) {
@@ -285,24 +283,24 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 		}
 		only.resume()
 		n.burst(1000, 1300, 10_000)
-		n.settle()
-		if s := n.on(topicA); s.Written != s.Published || s.Published < 300 {
+		n.closeAndCheck()
+		if s := n.stats(topicA); s.Written != s.Published || s.Published < 300 {
 			t.Errorf("not all that was published was written: %+v", s)
 		}
 	})
 }
 
-// TestStuckPeer: a peer that takes nothing costs the others neither messages nor time. What it misses is
-// counted and logged, and it is served again when it reads.
+// A peer that reads nothing causes no loss or delay for other peers. Its own losses are counted and logged, and it gets
+// messages again when it resumes.
 func TestStuckPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages, later, size = 200, 100, 40_000
-		lost := logged{"message not sent", new(count)}
+		lost := logCounter{"message not sent", new(count)}
 		source, healthy := start(t, Options{PeerRate: PeerRateOff}), start(t, Options{PeerRate: PeerRateOff})
 		n := start(t, Options{PeerRate: PeerRateOff, Logger: slog.New(lost)})
 		connect(t, source, n)
 		connect(t, healthy, n)
-		stuck := suspend(t, n)
+		stuck := addStuckPeer(t, n)
 		n.waitMesh(topicA, 3)
 		began := time.Now()
 		source.burst(0, messages, size)
@@ -311,7 +309,7 @@ func TestStuckPeer(t *testing.T) {
 		}
 		time.Sleep(longestWait + 2*time.Second)
 		lost.wait(t, "warnings", 1)
-		before := n.on(topicA)
+		before := n.stats(topicA)
 		if drops := n.PeerDrops(); before.SendLost < messages*9/10 || len(drops) != 1 || drops[stuck.host.ID()] != before.SendLost {
 			t.Errorf("want most of the stuck peer's copies lost: %v, %+v", drops, before)
 		}
@@ -319,56 +317,57 @@ func TestStuckPeer(t *testing.T) {
 		expectAll(t, messages+later, healthy)
 		stuck.resume()
 		synctest.Wait()
-		if s := n.on(topicA); s.SendLost != before.SendLost || s.Written < before.Written+2*later || s.Sent != s.Written+s.SendLost {
+		if s := n.stats(topicA); s.SendLost != before.SendLost || s.Written < before.Written+2*later || s.Sent != s.Written+s.SendLost {
 			t.Errorf("want the stuck peer's last copies written; before it reads %+v, and after %+v", before, s)
 		}
 	})
 }
 
-// TestStalledStreamIsReset: a peer that wakes up shortly before SeenTTL is over finds no old messages in its stream.
+// A peer that wakes up shortly before SeenTTL is over finds no old messages in its stream.
 func TestStalledStreamIsReset(t *testing.T) {
 	for seen, asleep := range map[time.Duration]time.Duration{0: 90 * time.Second, 8 * time.Second: 7 * time.Second} {
 		p2ptest.Simulate(t, func(t *testing.T) {
 			n := start(t, Options{SeenTTL: seen})
-			stuck := suspend(t, n)
+			stuck := addStuckPeer(t, n)
 			n.waitMesh(topicA, 1)
 			dial(t, n).send(topicA, samples(t, 0, 10, 40_000)...)
 			time.Sleep(asleep)
 			stuck.resume()
-			if synctest.Wait(); stuck.bytes.Load() > 0 || stuck.streams.load() != 2 || n.on(topicA).SendLost == 0 {
+			if synctest.Wait(); stuck.bytes.Load() > 0 || stuck.streams.load() != 2 || n.stats(topicA).SendLost == 0 {
 				t.Errorf("after %v the peer has read %d bytes from %d streams, want none from the first, and the rest dropped: %+v",
-					asleep, stuck.bytes.Load(), stuck.streams.load(), n.on(topicA))
+					asleep, stuck.bytes.Load(), stuck.streams.load(), n.stats(topicA))
 			}
 		})
 	}
 }
 
-// TestPeerLeaves: copies for a peer that has disconnected are no loss, and cause no warning.
+// Copies for a peer that has disconnected are no loss, and cause no warning.
 func TestPeerLeaves(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		lost := logged{"message not sent to a peer", new(count)}
+		lost := logCounter{"message not sent to a peer", new(count)}
 		n := start(t, Options{Logger: slog.New(lost)})
-		leaves := suspend(t, n)
+		leaver := addStuckPeer(t, n)
 		n.waitMesh(topicA, 1)
 		dial(t, n).send(topicA, samples(t, 0, 10, 40_000)...)
 		synctest.Wait()
-		_ = leaves.host.Close()
+		_ = leaver.host.Close()
 		synctest.Wait()
-		if s := n.on(topicA); s.SendLeft == 0 || s.Sent != s.Written+s.SendLeft || s.SendLost+s.SendDropped > 0 || lost.load() > 0 {
+		if s := n.stats(topicA); s.SendLeft == 0 || s.Sent != s.Written+s.SendLeft || s.SendLost+s.SendDropped > 0 || lost.load() > 0 {
 			t.Errorf("%d warnings: %+v", lost.load(), s)
 		}
 	})
 }
 
-// TestApplicationPublishes: the application does not empty the handler's queue, so it waits for
-// room there like any caller.
+// The handler does not wait for Options.Application. So a Publish from there waits for room in the handler's queue,
+// like any other call.
 func TestApplicationPublishes(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 600
 		var n *node
 		first := true
-		n = start(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{sluggish()}, Application: []Stage{
-			func(ctx context.Context, _ *message.Envelope) error {
+		n = start(t, Options{
+			AllowNoPeers: true, Subscription: 64, Stages: []Stage{slowConsumer()},
+			Application: []Stage{func(ctx context.Context, _ *message.Envelope) error {
 				for i := 1; first && i < messages; i++ {
 					if _, err := n.Publish(ctx, topicA, sample(i, 8)); err != nil {
 						t.Error(err)
@@ -377,8 +376,8 @@ func TestApplicationPublishes(t *testing.T) {
 				}
 				first = false
 				return nil
-			},
-		}})
+			}},
+		})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = n.RunApplication(ctx) })
@@ -390,8 +389,8 @@ func TestApplicationPublishes(t *testing.T) {
 	})
 }
 
-// TestHandlerPublishes: a stage of the handler waits neither for subscribers, which may be waiting
-// for it, nor for its own queue, and does not overflow that.
+// A Publish from a stage that runs in the handler waits neither for the subscribers, which may be waiting for that
+// handler, nor for the handler's queue. When the queue is full, it returns ErrBusy.
 func TestHandlerPublishes(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const queue = 128
@@ -410,18 +409,18 @@ func TestHandlerPublishes(t *testing.T) {
 			},
 		}})
 		n.stallTimeout = time.Hour
-		suspend(t, n.run())
+		addStuckPeer(t, n.run())
 		n.publish(topicA, sample(0, 8))
 		n.passed.wait(t, "deliveries", 1+queue)
 		if err := <-ended; !errors.Is(err, ErrBusy) {
 			t.Errorf("publishing without end: %v, want ErrBusy", err)
 		}
-		expectCauses(t, n.on(topicA), nil)
+		expectCauses(t, n.stats(topicA), nil)
 	})
 }
 
-// TestRecoveryIsProgress: after a stall the handler takes many messages before validation gets a
-// place. Meanwhile the peers' streams must go on waiting.
+// After a stall, the handler takes many messages before validation gets a free slot in its queue. That must count as
+// progress, or the readers of the peers' streams would stop waiting for validation.
 func TestRecoveryIsProgress(t *testing.T) {
 	const queue = 16
 	g := newGate(t)
@@ -438,12 +437,12 @@ func TestRecoveryIsProgress(t *testing.T) {
 	}
 }
 
-// narrow makes the link between two nodes one of 5 Mbit/s.
-func narrow(t *testing.T, a, b *node) {
+// limitLink limits the link between two nodes to 5 Mbit/s.
+func limitLink(t *testing.T, a, b *node) {
 	p2ptest.NetworkOf(t).SetLink(a.host.ID(), b.host.ID(), p2ptest.Link{Delay: 20 * time.Millisecond, BitsPerSecond: 5e6})
 }
 
-// TestRepliesOnNarrowLink: what a stage publishes without an error arrives.
+// Even over a slow link, every message that a stage publishes without an error arrives.
 func TestRepliesOnNarrowLink(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		var n *node
@@ -466,20 +465,20 @@ func TestRepliesOnNarrowLink(t *testing.T) {
 			return nil
 		}}})
 		far := start(t, Options{})
-		narrow(t, n, far)
+		limitLink(t, n, far)
 		connect(t, far, n)
 		n.publish(topicA, sample(0, 8))
 		expectAll(t, 1+<-accepted, far, n)
 	})
 }
 
-// TestLightTopicBesideHeavy: one topic, which has a fast subscriber too, overloads the link to the only subscriber
-// of another. Publish on that one is refused meanwhile, and all that it accepts arrives.
+// topicA, which also has a fast subscriber, overloads the link to the only subscriber of topicB. Publish on topicB
+// returns ErrBusy during the overload, and every message that it accepts arrives.
 func TestLightTopicBesideHeavy(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		both := Options{Topics: []string{topicA, topicB}}
 		n, far, near := start(t, both), start(t, both), start(t, Options{})
-		narrow(t, n, far)
+		limitLink(t, n, far)
 		connect(t, far, n)
 		connect(t, near, n)
 		n.waitMesh(topicB, 1)
@@ -498,15 +497,15 @@ func TestLightTopicBesideHeavy(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		publishing.Wait()
-		light := n.on(topicB)
-		if got := far.on(topicB).Delivered; got != light.Published || last != nil || light.PublishRefused == 0 || n.on(topicA).SendLost == 0 {
+		light := n.stats(topicB)
+		if got := far.stats(topicB).Delivered; got != light.Published || last != nil || light.PublishRefused == 0 || n.stats(topicA).SendLost == 0 {
 			t.Errorf("%d messages of the light topic have arrived, and the last Publish ended with %v: %+v", got, last, n.Stats())
 		}
 	})
 }
 
-// TestLongBurstThroughHub: the hub has dialed both, so it reads twice as fast as its leaf. The burst takes
-// the leaf 30 s, as do 10,000 messages of 50 kB at the default rate.
+// A long burst loses nothing at a hub that reads twice as fast as its leaf, because the hub has dialed both peers. The
+// leaf needs 30 s for the burst, as it would for 10,000 messages of 50 kB at the default rate.
 func TestLongBurstThroughHub(t *testing.T) {
 	for _, window := range []time.Duration{0, 4 * time.Second} {
 		p2ptest.Simulate(t, func(t *testing.T) {
@@ -521,10 +520,10 @@ func TestLongBurstThroughHub(t *testing.T) {
 	}
 }
 
-// TestSubscriberWithoutLink: the copies for a peer that takes no stream are counted and logged.
+// Copies for a connected peer that accepts no stream are counted as dropped, and logged.
 func TestSubscriberWithoutLink(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		lost := logged{"message not sent to a peer", new(count)}
+		lost := logCounter{"message not sent to a peer", new(count)}
 		n := start(t, Options{AllowNoPeers: true, Logger: slog.New(lost)})
 		deaf := dial(t, n)
 		deaf.subscribe(topicA)
@@ -534,8 +533,8 @@ func TestSubscriberWithoutLink(t *testing.T) {
 		tracer{n.Relay}.DropRPC(rpc, deaf.host.ID())
 		_ = deaf.host.Close()
 		synctest.Wait()
-		tracer{n.Relay}.DropRPC(rpc, deaf.host.ID()) // it has left
-		if s := n.on(topicA); s.SendDropped != 1 || lost.load() != 1 {
+		tracer{n.Relay}.DropRPC(rpc, deaf.host.ID()) // not counted, because the peer has left
+		if s := n.stats(topicA); s.SendDropped != 1 || lost.load() != 1 {
 			t.Errorf("%d warnings: %+v", lost.load(), s)
 		}
 	})

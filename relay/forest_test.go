@@ -25,18 +25,18 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
-const hop = 20 * time.Millisecond
+const hopDelay = 20 * time.Millisecond
 
-// diamond returns a publisher, the two nodes through which it reaches the last one, and that. The
-// first message has taught the last node to take the path through near.
+// diamond starts four nodes with RoutingTrees. first reaches last through near, and more slowly through far. It has
+// published one message, from which last has learned to use near as its parent in the tree.
 func diamond(t *testing.T, o Options, nearValidators ...Validator) (first, near, far, last *node) {
 	t.Helper()
 	o.Routing = RoutingTrees
 	first, far, last = start(t, o), start(t, o), start(t, o)
 	o.Validators = nearValidators
 	near = start(t, o)
-	p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: hop})
-	p2ptest.NetworkOf(t).SetLink(far.host.ID(), last.host.ID(), p2ptest.Link{Delay: 2 * hop})
+	p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: hopDelay})
+	p2ptest.NetworkOf(t).SetLink(far.host.ID(), last.host.ID(), p2ptest.Link{Delay: 2 * hopDelay})
 	for _, middle := range []*node{near, far} {
 		p2ptest.Connect(t, first.host, middle.host)
 		p2ptest.Connect(t, middle.host, last.host)
@@ -47,8 +47,8 @@ func diamond(t *testing.T, o Options, nearValidators ...Validator) (first, near,
 	return first, near, far, last
 }
 
-// timed publishes a message, and returns how long it takes to a node.
-func timed(t *testing.T, from, to *node, i int) time.Duration {
+// deliveryTime publishes sample i, and returns how long it takes to reach the node to.
+func deliveryTime(t *testing.T, from, to *node, i int) time.Duration {
 	t.Helper()
 	began, before := time.Now(), to.passed.load()
 	from.publish(topicA, sample(i, 100))
@@ -56,8 +56,8 @@ func timed(t *testing.T, from, to *node, i int) time.Duration {
 	return time.Since(began)
 }
 
-// ignoring is a validator that ignores all messages after the first, so that its node forwards nothing more.
-func ignoring() Validator {
+// ignoreAfterFirst returns a validator that makes its node forward only the first message.
+func ignoreAfterFirst() Validator {
 	var first sync.Once
 	return func(context.Context, *message.Envelope) error {
 		err := ErrIgnore
@@ -73,14 +73,14 @@ func TestTreesSendOneCopy(t *testing.T) {
 				first, near, far, last := diamond(t, Options{Path: path})
 				const messages = 5
 				for i := range messages {
-					if took := timed(t, first, last, 1+i); took > 2*hop {
+					if took := deliveryTime(t, first, last, 1+i); took > 2*hopDelay {
 						t.Errorf("message %d took %v", i, took)
 					}
 				}
 				time.Sleep(10 * time.Second)
 				var copies uint64
 				for _, n := range []*node{first, near, far, last} {
-					copies += n.on(topicA).Received
+					copies += n.stats(topicA).Received
 				}
 				if want := uint64(5 + 3*messages); copies != want {
 					t.Errorf("%d copies, want %d", copies, want)
@@ -90,71 +90,72 @@ func TestTreesSendOneCopy(t *testing.T) {
 	}
 }
 
-// TestTreesRepair: the first message around a failed parent is late, and the next is not.
+// When a node's parent in the tree stops forwarding, one message is late. The next uses the repaired tree.
 func TestTreesRepair(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		first, _, _, last := diamond(t, Options{Path: PathZerocopy}, ignoring())
-		if took := timed(t, first, last, 1); took <= 7*hop || took > 7*hop+trees.MaxRepair {
+		first, _, _, last := diamond(t, Options{Path: PathZerocopy}, ignoreAfterFirst())
+		if took := deliveryTime(t, first, last, 1); took <= 7*hopDelay || took > 7*hopDelay+trees.MaxRepair {
 			t.Errorf("the repair took %v", took)
 		}
-		if took := timed(t, first, last, 2); took > 3*hop {
+		if took := deliveryTime(t, first, last, 2); took > 3*hopDelay {
 			t.Errorf("the next message took %v", took)
 		}
 	})
 }
 
-// TestTreesStop: a node that stops still answers for a copy that it has just withheld.
+// A stopping node still answers the request for a message that it has just withheld (announced instead of sent).
 func TestTreesStop(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		first, _, far, last := diamond(t, Options{}, ignoring())
-		timed(t, first, far, 1)
-		far.settle()
+		first, _, far, last := diamond(t, Options{}, ignoreAfterFirst())
+		deliveryTime(t, first, far, 1)
+		far.closeAndCheck()
 		last.passed.wait(t, "deliveries", 2)
 	})
 }
 
-// withholding returns a node that has just withheld a message from a peer, and the request for it.
-func withholding(t *testing.T) (n *node, parent, other *listener, request *pubsubpb.ControlMessage) {
+// startWithholding returns a node that has just got a message from parent and withheld it from other, which will only
+// get an IHAVE. request is the IWANT for that message.
+func startWithholding(t *testing.T) (n *node, parent, other *listener, request *pubsubpb.ControlMessage) {
 	t.Helper()
 	n = start(t, Options{Routing: RoutingTrees})
 	parent, other = treePeer(t, n), treePeer(t, n)
 	data := samples(t, 0, 2, 100)
 	parent.sendLabelled(data[0], firstLabel)
-	other.heard("message label 1")
+	other.expectRPCs("message label 1")
 	other.control(&pubsubpb.ControlMessage{Idontwant: []*pubsubpb.ControlIDontWant{{MessageIDs: []string{GossipID(topicA, data[0])}}}})
-	other.heard("")
+	other.expectRPCs("")
 	parent.sendLabelled(data[1], firstLabel)
 	n.passed.wait(t, "deliveries", 2)
 	return n, parent, other, &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{GossipID(topicA, data[1])}}}}
 }
 
-// TestTreesPausedPeer: a withheld copy waits for a peer as long as a queued one.
+// A peer can request a withheld message for as long as a copy would have waited in its outbound queue.
 func TestTreesPausedPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n, _, other, request := withholding(t)
-		other.heard("have")
-		time.Sleep(n.opts.maxWait() - 2*hop)
+		n, _, other, request := startWithholding(t)
+		other.expectRPCs("have")
+		time.Sleep(n.opts.maxWait() - 2*hopDelay)
 		other.control(request)
-		other.heard("message label 1")
+		other.expectRPCs("message label 1")
 	})
 }
 
-// TestTreesReplacedStream: an announcement or a request is lost with its stream. A queued copy would be written
-// to the next stream, so a withheld one is announced again for as long.
+// An IHAVE or IWANT can be lost with its stream. So a withheld message is announced again on the next stream, for as
+// long as a queued copy would still be written to that stream.
 func TestTreesReplacedStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n, _, other, request := withholding(t)
-		other.heard("have")
-		time.Sleep(n.opts.maxWait() - trees.MaxRepair - hop)
-		other.wire = dialFrom(t, other.host, n, protocolTrees)
+		n, _, other, request := startWithholding(t)
+		other.expectRPCs("have")
+		time.Sleep(n.opts.maxWait() - trees.MaxRepair - hopDelay)
+		other.rawPeer = dialFrom(t, other.host, n, protocolTrees)
 		other.subscribe(topicA)
-		other.heard("have")
+		other.expectRPCs("have")
 		other.control(request)
-		other.heard("message label 1")
+		other.expectRPCs("message label 1")
 	})
 }
 
-// TestTreesBannedPeer: until its connection is closed, a banned peer's announcements are not followed.
+// A node ignores the IHAVEs of a banned peer whose connection is not closed yet.
 func TestTreesBannedPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{Routing: RoutingTrees})
@@ -165,46 +166,46 @@ func TestTreesBannedPeer(t *testing.T) {
 		account.mu.Unlock()
 		for l, want := range map[*listener]string{banned: "", honest: "want, want"} {
 			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: new(topicA), MessageIDs: []string{"id"}}}})
-			l.heard(want)
+			l.expectRPCs(want)
 		}
 	})
 }
 
-// TestTreesLinger: a node that stops answers a peer that is far away, and meanwhile forwards what it gets.
+// A stopping node waits for a late IWANT, and meanwhile forwards the messages that it receives.
 func TestTreesLinger(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n, parent, other, request := withholding(t)
+		n, parent, other, request := startWithholding(t)
 		go n.Close()
 		time.Sleep(trees.MaxRepair / 2)
 		parent.sendLabelled(samples(t, 2, 3, 100)[0], firstLabel)
-		other.heard("have, message label 1")
+		other.expectRPCs("have, message label 1")
 		other.control(request)
-		other.heard("message label 1")
+		other.expectRPCs("message label 1")
 		if got := n.passed.load(); got != 3 {
 			t.Errorf("%d messages were delivered, want 3", got)
 		}
 	})
 }
 
-// TestTreesAnnounceAlong: a copy takes the announcements for its peer along.
+// Sending a message to a peer also flushes the pending IHAVEs for that peer.
 func TestTreesAnnounceAlong(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		_, parent, other, _ := withholding(t)
+		_, parent, other, _ := startWithholding(t)
 		data := samples(t, 2, 4, 100)
-		time.Sleep(trees.MaxRepair / 10) // a quiet node announces early, and then not for a while
+		time.Sleep(trees.MaxRepair / 10) // an idle node sends its first IHAVE early, and delays the next
 		parent.sendLabelled(data[0], firstLabel)
 		time.Sleep(trees.MaxRepair / 4)
 		before := len(other.rpcs)
 		parent.sendLabelled(data[1], firstLabel+1)
-		time.Sleep(hop)
+		time.Sleep(hopDelay)
 		if before != 1 || len(other.rpcs) != 3 {
 			t.Errorf("%d RPCs before the copy and %d with it, want 1 and 3", before, len(other.rpcs))
 		}
 	})
 }
 
-// FuzzTreesControl: of any control, the forest takes only announcements and duplicates away from gossipsub, and it
-// asks for each message that it has taken of a joined topic.
+// takeControl removes only IHAVEs and IDONTWANTs from a control message, and leaves the rest to gossipsub. Each id that
+// it removes from an IHAVE of a joined topic is then requested.
 func FuzzTreesControl(f *testing.F) {
 	ids := []string{"", "a", "a", strings.Repeat("long", 20)}
 	seed, err := proto.Marshal(&pubsubpb.ControlMessage{
@@ -229,13 +230,13 @@ func FuzzTreesControl(f *testing.F) {
 		maps.DeleteFunc(ids, func(_ string, joined bool) bool { return !joined })
 		return ids
 	}
-	f.Fuzz(func(t *testing.T, wire []byte) {
-		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), wire), trees.New(longestWait)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), data), trees.New(longestWait)
 		rest := editControl(slices.Clone(field), func(c *pubsubpb.ControlMessage) {
 			takeControl(router, 0, "peer", c, func(topic string) bool { return topic == topicA })
 		})
 		sent, yielded := new(pubsubpb.ControlMessage), &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}
-		if proto.Unmarshal(wire, sent) != nil || len(field) > pubsub.DefaultMaxControlMessageSize {
+		if proto.Unmarshal(data, sent) != nil || len(field) > pubsub.DefaultMaxControlMessageSize {
 			if !slices.Equal(rest, field) {
 				t.Errorf("gossipsub gets %x of the malformed %x", rest, field)
 			}
@@ -282,11 +283,11 @@ func treePeer(t *testing.T, n *node) *listener {
 			l.rpcs <- rpc
 		}
 	})
-	l.wire = dialFrom(t, h, n, protocolTrees)
-	return l.grafted(n)
+	l.rawPeer = dialFrom(t, h, n, protocolTrees)
+	return l.joinMesh(n)
 }
 
-func (l *listener) grafted(n *node) *listener {
+func (l *listener) joinMesh(n *node) *listener {
 	l.subscribe(topicA)
 	p2ptest.Poll(l.t, "the mesh", func() bool { return slices.Contains(n.MeshPeers(topicA), l.host.ID()) })
 	return l
@@ -298,8 +299,9 @@ func (l *listener) sendLabelled(data []byte, label uint64) {
 
 func (l *listener) control(c *pubsubpb.ControlMessage) { l.write(&pubsubpb.RPC{Control: c}) }
 
-// heard lets time pass, and names what the node has sent meanwhile.
-func (l *listener) heard(want string) {
+// expectRPCs waits for trees.MaxRepair, and compares the RPCs that l has not read yet with want. In want, "message" is
+// followed by the message's label, if any. "have" is an IHAVE, "want" an IWANT, and "close" an IDONTWANT.
+func (l *listener) expectRPCs(want string) {
 	l.t.Helper()
 	time.Sleep(trees.MaxRepair)
 	var got []string
@@ -317,44 +319,44 @@ func (l *listener) heard(want string) {
 	}
 }
 
-// TestTreesOnTheWire follows the wire format in the document of package trees.
+// A node's RPCs match the wire format in the documentation of package trees.
 func TestTreesOnTheWire(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{Path: PathZerocopy, Routing: RoutingTrees})
-		parent, other, plain := treePeer(t, n), treePeer(t, n), listen(t, n).grafted(n)
+		parent, other, plain := treePeer(t, n), treePeer(t, n), listen(t, n).joinMesh(n)
 		label := firstLabel
 		data := samples(t, 0, 4, 100_000)
 		id := func(i int) []string { return []string{GossipID(topicA, data[i])} }
 
 		invalid := []byte{0xff}
 		parent.sendLabelled(invalid, label)
-		parent.heard("")
+		parent.expectRPCs("")
 		other.sendLabelled(invalid, label)
-		other.heard("")
+		other.expectRPCs("")
 
 		parent.sendLabelled(data[0], label)
-		other.heard("message label 1")
-		plain.heard("message")
+		other.expectRPCs("message label 1")
+		plain.expectRPCs("message")
 		other.sendLabelled(data[0], label)
-		other.heard("close")
+		other.expectRPCs("close")
 
 		for _, l := range []*listener{other, plain} {
 			l.control(&pubsubpb.ControlMessage{Idontwant: []*pubsubpb.ControlIDontWant{{MessageIDs: id(0)}}})
-			l.heard("")
+			l.expectRPCs("")
 		}
 		parent.sendLabelled(data[1], label)
-		other.heard("have")
-		plain.heard("message")
+		other.expectRPCs("have")
+		plain.expectRPCs("message")
 		for l, want := range map[*listener]string{other: "message label 1", plain: "message"} {
 			l.control(&pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: id(1)}}})
-			l.heard(want)
+			l.expectRPCs(want)
 		}
 
 		plain.sendLabelled(data[2], label)
-		other.heard("message")
-		parent.heard("message")
+		other.expectRPCs("message")
+		parent.expectRPCs("message")
 
-		// Both announce a message, and the first withholds it.
+		// Both peers announce a message, and the first does not answer the request for it.
 		for _, l := range []*listener{parent, other} {
 			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(topicA), MessageIDs: id(3)}}})
 			time.Sleep(trees.MaxRepair / 5)
@@ -362,14 +364,14 @@ func TestTreesOnTheWire(t *testing.T) {
 		if len(parent.rpcs) != 1 || len(other.rpcs) != 0 {
 			t.Errorf("%d requests to the first announcer and %d to the second", len(parent.rpcs), len(other.rpcs))
 		}
-		other.heard("want")
+		other.expectRPCs("want")
 	})
 }
 
-// TestTreesAmongScoringPeers: bare gossipsub gets every message from nodes that route by trees, and has no
-// penalty for them, although it wants nearly every message from each peer in its mesh.
+// A plain gossipsub peer gets every message from nodes with RoutingTrees. It does not penalise them, although its
+// scoring requires each mesh peer to deliver nearly every message.
 func TestTreesAmongScoringPeers(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 40
 		first, near, far, last := diamond(t, Options{Path: PathZerocopy})
@@ -402,8 +404,8 @@ func TestTreesAmongScoringPeers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// So far away that both have each message before its copy comes back.
-		p2ptest.NetworkOf(t).SetLink(h.ID(), last.host.ID(), p2ptest.Link{Delay: 4 * hop})
+		// With this delay, far and last have each message before h forwards it to them, so both send it to h.
+		p2ptest.NetworkOf(t).SetLink(h.ID(), last.host.ID(), p2ptest.Link{Delay: 4 * hopDelay})
 		p2ptest.Connect(t, h, far.host)
 		p2ptest.Connect(t, h, last.host)
 		time.Sleep(3 * time.Second)
@@ -425,12 +427,12 @@ func TestTreesAmongScoringPeers(t *testing.T) {
 	})
 }
 
-// TestTreesBurst: a burst that is longer than the queues inside a node survives the failure of the parent.
+// A burst that is longer than the queues inside a node survives the failure of the parent.
 func TestTreesBurst(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 3000
-		first, _, far, last := diamond(t, Options{Path: PathZerocopy}, ignoring())
+		first, _, far, last := diamond(t, Options{Path: PathZerocopy}, ignoreAfterFirst())
 		first.burst(1, 1+messages, 100)
 		expectAll(t, 1+messages, far, last)
 	})

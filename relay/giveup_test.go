@@ -16,13 +16,13 @@ var errService = errors.New("the service is down")
 
 // A service is a stage that takes some time for each message.
 type service struct {
-	takes  time.Duration
+	delay  time.Duration
 	answer func(call int) error
-	calls  int // that were not cut short
+	calls  int // calls that were not cancelled
 }
 
 func (s *service) stage(ctx context.Context, _ *message.Envelope) error {
-	if err := pause(ctx, s.takes, nil); err != nil {
+	if err := pause(ctx, s.delay, nil); err != nil {
 		return err
 	}
 	s.calls++
@@ -51,7 +51,7 @@ func drainThrough(t *testing.T, asApplication bool, messages int, stages ...Stag
 	n.burst(0, messages, 8)
 	began := time.Now()
 	finish()
-	return n.on(topicA), time.Since(began)
+	return n.stats(topicA), time.Since(began)
 }
 
 func withBothKindsOfStage(t *testing.T, test func(t *testing.T, asApplication bool)) {
@@ -65,9 +65,9 @@ func withBothKindsOfStage(t *testing.T, test func(t *testing.T, asApplication bo
 func TestStopGivesUpOnlyTheFailingStage(t *testing.T) {
 	withBothKindsOfStage(t, func(t *testing.T, asApplication bool) {
 		const messages = 100
-		down, healthy := &service{takes: 2 * time.Second, answer: always(errService)}, &service{answer: always(nil)}
+		down, healthy := &service{delay: 2 * time.Second, answer: always(errService)}, &service{answer: always(nil)}
 		s, took := drainThrough(t, asApplication, messages, down.stage, healthy.stage)
-		if took > failureTimeout+down.takes || healthy.calls != messages {
+		if took > failureTimeout+down.delay || healthy.calls != messages {
 			t.Errorf("the stop took %v, and the healthy stage got %d of %d", took, healthy.calls, messages)
 		}
 		if s.Causes[DropStage] != messages {
@@ -79,11 +79,11 @@ func TestStopGivesUpOnlyTheFailingStage(t *testing.T) {
 func TestStopWaitsForStageWithErrors(t *testing.T) {
 	const messages = 40
 	for name, s := range map[string]service{
-		"one error":       {takes: 3 * time.Second, answer: failsIf(func(call int) bool { return call == 2 })},
-		"a run of errors": {takes: time.Second, answer: failsIf(func(call int) bool { return call > 5 && call <= 20 })},
-		"mostly errors":   {takes: time.Second, answer: failsIf(func(call int) bool { return call%10 != 0 })},
-		"cannot publish":  {takes: time.Second, answer: always(fmt.Errorf("reply: %w", ErrNotJoined))},
-		"cannot join":     {takes: time.Second, answer: always(fmt.Errorf("join: %w", ErrClosed))},
+		"one error":       {delay: 3 * time.Second, answer: failsIf(func(call int) bool { return call == 2 })},
+		"a run of errors": {delay: time.Second, answer: failsIf(func(call int) bool { return call > 5 && call <= 20 })},
+		"mostly errors":   {delay: time.Second, answer: failsIf(func(call int) bool { return call%10 != 0 })},
+		"cannot publish":  {delay: time.Second, answer: always(fmt.Errorf("reply: %w", ErrNotJoined))},
+		"cannot join":     {delay: time.Second, answer: always(fmt.Errorf("join: %w", ErrClosed))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBothKindsOfStage(t, func(t *testing.T, asApplication bool) {
@@ -100,11 +100,11 @@ func TestStopWaitsForStageWithErrors(t *testing.T) {
 func TestFailingStageIsKeptUntilTheStop(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 30
-		down := &service{takes: 2 * time.Second, answer: always(errService)}
+		down := &service{delay: 2 * time.Second, answer: always(errService)}
 		n := start(t, Options{AllowNoPeers: true, Application: []Stage{down.stage}})
 		finish := n.runApplication()
 		n.burst(0, messages, 8)
-		time.Sleep(messages * down.takes)
+		time.Sleep(messages * down.delay)
 		finish()
 		if down.calls != messages {
 			t.Errorf("the stage got %d of %d", down.calls, messages)
@@ -112,7 +112,7 @@ func TestFailingStageIsKeptUntilTheStop(t *testing.T) {
 	})
 }
 
-// The handlers of many topics each see one failure at the same time.
+// If the handlers of 30 topics fail during the same second, the stage has been failing for 1 s, not 30 s.
 func TestConcurrentFailuresCountOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures failureStreak

@@ -22,7 +22,7 @@ import (
 // noticeTime is how long an unawareHost takes to notice the end of a stream.
 const noticeTime = 5 * time.Second
 
-// An unawareHost learns late that a stream of its own has ended, as from the keep-alive of a silent connection.
+// An unawareHost notices late that its outbound stream has ended, as if it had to wait for a keep-alive to fail.
 type unawareHost struct{ host.Host }
 
 func (h unawareHost) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
@@ -56,9 +56,8 @@ func redial(t *testing.T, from, to host.Host) {
 	p2ptest.Connect(t, from, to)
 }
 
-// TestRedialBeforeThePeerNotices: plain gossipsub forgets the node's topics when its stream on the old connection
-// fails, which is after the node has announced them on the new one. Messages pass both ways all the same, and in
-// a Waku network neither side is penalised.
+// Plain gossipsub forgets the node's topics when its stream on the old connection fails, which is after the node has
+// announced them on the new one. Messages pass both ways all the same, and in a Waku network neither side is penalised.
 func TestRedialBeforeThePeerNotices(t *testing.T) {
 	for name, network := range map[string]Network{"msgpath": NetworkMsgpath, "waku": NetworkWaku} {
 		t.Run(name, func(t *testing.T) {
@@ -113,7 +112,7 @@ func TestRedialBeforeThePeerNotices(t *testing.T) {
 	}
 }
 
-// A greetedHost counts the RPCs with subscriptions that it receives.
+// A greetedHost counts the greetings, RPCs with subscriptions, that it receives.
 type greetedHost struct {
 	host.Host
 	greetings atomic.Int64
@@ -142,8 +141,8 @@ type teedStream struct {
 
 func (s teedStream) Read(b []byte) (int, error) { return io.TeeReader(s.Stream, s.copy).Read(b) }
 
-// TestGreetingsEnd: a node greets on each stream of its own, and in answer to each of its peer's. So two
-// nodes greet each other at most twice for a connection, and keep their scores.
+// A node sends a greeting on each stream that it opens, and in answer to each stream that its peer opens. That must not
+// loop: two nodes greet each other at most twice per connection, and neither is penalised.
 func TestGreetingsEnd(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		hosts := []*greetedHost{{Host: p2ptest.Host(t)}, {Host: p2ptest.Host(t)}}

@@ -20,22 +20,21 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
-// recorded is a stream whose bytes have all arrived.
-type recorded struct {
+// bufferStream is a stream that reads from and writes to a buffer.
+type bufferStream struct {
 	network.Stream
 	bytes *bytes.Buffer
 }
 
-func (s recorded) Read(b []byte) (int, error)  { return s.bytes.Read(b) }
-func (s recorded) Write(b []byte) (int, error) { return s.bytes.Write(b) }
+func (s bufferStream) Read(b []byte) (int, error)  { return s.bytes.Read(b) }
+func (s bufferStream) Write(b []byte) (int, error) { return s.bytes.Write(b) }
 
-// TestGuardPaces: gossipsub reads a message when the peer has the budget for it, however many
-// the peer puts into one RPC.
+// PeerRate is enforced for each message, however many messages the peer puts into one RPC.
 func TestGuardPaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{PeerRate: 1000}.withDefaults()
 		r := &Relay{opts: o, unvalidated: newBacklog(1, 0), validating: newBacklog(1, 0)}
-		w := &wire{t: t, stream: recorded{bytes: new(bytes.Buffer)}}
+		w := &rawPeer{t: t, stream: bufferStream{bytes: new(bytes.Buffer)}}
 		in := bufio.NewReader(peerio.Frames(t.Context(), w.stream, o.MaxRPCSize, r.newReader("peer", newGuard(nil, o).account("peer"))))
 		read := func(messages, size int) time.Duration {
 			t.Helper()
@@ -60,8 +59,8 @@ func TestGuardPaces(t *testing.T) {
 	})
 }
 
-// TestGuardBans: a peer whose messages are invalid is cut off, and again when it comes back.
-// Peers that also send valid messages stay.
+// A peer that sends only invalid messages is disconnected, and again when it reconnects. A peer that also sends valid
+// messages stays.
 func TestGuardBans(t *testing.T) {
 	var refused count
 	picky := func(_ context.Context, env *message.Envelope) error {
@@ -76,25 +75,25 @@ func TestGuardBans(t *testing.T) {
 	mixed.send(topicA, samples(t, 0, 100, 16)...)
 	n.passed.wait(t, "valid messages", 100)
 	mixed.send(topicA, samples(t, 100, 199, 8)...)
-	refused.wait(t, "invalid messages", 99) // a later message may overtake them, and Close drops what is not validated
+	refused.wait(t, "invalid messages", 99) // otherwise Close might drop some of them unvalidated
 	hostile.send(topicA, samples(t, 200, 300, 8)...)
-	hostile.cutOff("after 100 invalid messages")
+	hostile.awaitDisconnect("after 100 invalid messages")
 	if err := n.guard.inspect(hostile.host.ID(), new(pubsub.RPC)); !errors.Is(err, errBanned) {
 		t.Errorf("an RPC that a banned peer had under way: %v, want it dropped", err)
 	}
 	again := dialFrom(t, hostile.host, n, pubsub.GossipSubID_v11)
 	_ = again.stream.CloseWrite() // writes the protocol's name
-	again.cutOff("when it comes back")
+	again.awaitDisconnect("when it comes back")
 	mixed.send(topicA, encode(t, sample(300, 16)))
 	n.passed.wait(t, "valid messages", 101)
-	n.settle()
-	if s := n.on(topicA); s.Causes[RejectValidator] < 99+maxInvalid {
+	n.closeAndCheck()
+	if s := n.stats(topicA); s.Causes[RejectValidator] < 99+maxInvalid {
 		t.Errorf("want %d messages rejected or more: %+v", 99+maxInvalid, s)
 	}
 }
 
-// cutOff waits until the node has closed the connection, and not only the stream.
-func (w *wire) cutOff(when string) {
+// awaitDisconnect waits until the node has closed the connection, and not only the stream.
+func (w *rawPeer) awaitDisconnect(when string) {
 	w.t.Helper()
 	closed := make(chan struct{})
 	w.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
@@ -102,7 +101,7 @@ func (w *wire) cutOff(when string) {
 			close(closed)
 		}
 	}})
-	if w.stream.Conn().IsClosed() { // before Notify
+	if w.stream.Conn().IsClosed() { // closed before Notify was called
 		return
 	}
 	select {
@@ -112,8 +111,7 @@ func (w *wire) cutOff(when string) {
 	}
 }
 
-// TestGuardSparesForwarders: messages that only this node's limits refuse count neither against
-// the peer that forwards them nor in its favour.
+// Messages that only this node's limits refuse count neither against the peer that forwards them nor in its favour.
 func TestGuardSparesForwarders(t *testing.T) {
 	n := start(t, Options{Limits: message.Limits{MaxSize: 1000}})
 	w := dial(t, n)
@@ -132,10 +130,10 @@ func TestGuardSparesForwarders(t *testing.T) {
 	w.send(topicA, encode(t, sample(0, 16)))
 	n.passed.wait(t, "valid messages", 1)
 	w.send(topicA, garbage(maxInvalid)...)
-	w.cutOff("after as many messages that do not decode")
+	w.awaitDisconnect("after as many messages that do not decode")
 }
 
-// garbage returns different bytes that do not decode.
+// garbage returns distinct messages that do not decode.
 func garbage(messages int) (all [][]byte) {
 	for i := range messages {
 		all = append(all, []byte{0xff, byte(i)})
@@ -143,7 +141,7 @@ func garbage(messages int) (all [][]byte) {
 	return all
 }
 
-// TestGuardTrustsDialed: a peer that this node has dialed may send twice as much.
+// A peer that this node has dialed may send twice as much.
 func TestGuardTrustsDialed(t *testing.T) {
 	a, b := pair(t, Options{PeerRate: 100}, Options{PeerRate: 100})
 	dialed, dialer := a.guard.account(b.host.ID()).budget.Limit(), b.guard.account(a.host.ID()).budget.Limit()
@@ -152,7 +150,7 @@ func TestGuardTrustsDialed(t *testing.T) {
 	}
 }
 
-// TestGuardOff: a node that trusts its peers reads their streams as they are.
+// With PeerRateOff, a peer is not banned for invalid messages.
 func TestGuardOff(t *testing.T) {
 	n := start(t, Options{PeerRate: PeerRateOff})
 	w := dial(t, n)

@@ -38,7 +38,7 @@ func keepSending(t *testing.T, n *node, next func(i int) *pubsubpb.RPC) {
 	})
 }
 
-// flood sends different messages, 500 in each RPC, with a first byte that can make them invalid.
+// flood keeps sending distinct messages, 500 in each RPC. Unless valid is set, they do not decode.
 func flood(t *testing.T, n *node, size int, valid bool) {
 	keepSending(t, n, func(i int) *pubsubpb.RPC {
 		rpc := new(pubsubpb.RPC)
@@ -72,15 +72,15 @@ func floodControl(t *testing.T, n *node) {
 	})
 }
 
-// silence fills a node's default mesh with peers that never read.
-func silence(t *testing.T, n *node) {
+// addSilentPeers adds enough peers that never read to fill a mesh of gossipsub's default size.
+func addSilentPeers(t *testing.T, n *node) {
 	for range pubsub.GossipSubDhi {
-		suspend(t, n)
+		addStuckPeer(t, n)
 	}
 }
 
-// trickle adds a subscriber that reads just enough to be waited for.
-func trickle(t *testing.T, n *node) {
+// addSlowPeer adds a subscriber that reads slowly, but never stalls.
+func addSlowPeer(t *testing.T, n *node) {
 	h := p2ptest.Host(t)
 	h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) {
 		defer s.Close()
@@ -99,16 +99,16 @@ var attacks = map[string]func(*testing.T, *node){
 	"invalid messages": func(t *testing.T, n *node) { flood(t, n, 100, false) },
 	"copies":           floodCopies,
 	"control flood":    floodControl,
-	"silent peers":     silence,
+	"silent peers":     addSilentPeers,
 	"flood beside silent and slow peers": func(t *testing.T, n *node) {
-		silence(t, n)
-		trickle(t, n)
+		addSilentPeers(t, n)
+		addSlowPeer(t, n)
 		flood(t, n, 1000, true)
 	},
 }
 
-// TestHonestPeers: a publisher and a subscriber know only one node. While others attack that
-// node, the subscriber gets at least 99 % of the messages.
+// A publisher and a subscriber know only one node. While others attack that node, the subscriber gets at least 99 % of
+// the messages.
 func TestHonestPeers(t *testing.T) {
 	testutil.Slow(t)
 	for name, attack := range attacks {
@@ -118,7 +118,7 @@ func TestHonestPeers(t *testing.T) {
 	}
 }
 
-// TestHonestPeersInRealTime: in virtual time an attack cannot take the CPU from honest peers.
+// This repeats TestHonestPeers in real time, where an attack can also take CPU time from the honest peers.
 func TestHonestPeersInRealTime(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -142,7 +142,7 @@ func requireHonestDeliveries(t *testing.T, attack func(*testing.T, *node)) {
 	attacked, publisher, subscriber := start(t, Options{Path: PathZerocopy}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
 	attack(t, attacked)
 	connect(t, publisher, attacked)
-	connect(t, attacked, subscriber) // so it reads no faster than a flood comes
+	connect(t, attacked, subscriber) // the subscriber does not dial, which would double its PeerRate
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for i := range messages {

@@ -45,7 +45,8 @@ func expectForwarding(t *testing.T, leaves []*node) {
 	}
 }
 
-// A plain gossipsub hub with four other peers in its mesh has no reason to graft a fifth again.
+// When a plain gossipsub hub replaces its stream to a leaf, the leaf must repeat its GRAFT. The hub has four other
+// peers in its mesh, and so would not graft the leaf again.
 func TestHubReplacesStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		h := p2ptest.Host(t)
@@ -71,16 +72,16 @@ func TestHubReplacesStream(t *testing.T) {
 	})
 }
 
-// A powerCut is a multiplexer whose peers receive nothing once it has happened, not even the end of a connection.
+// A powerCut is a stream multiplexer. Once happened is set, its peers receive nothing, not even a connection's end.
 type powerCut struct{ happened atomic.Bool }
 
-func (p *powerCut) NewConn(wire net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
+func (p *powerCut) NewConn(conn net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
 	inner, outer := net.Pipe()
 	go func() {
-		defer wire.Close()
+		defer conn.Close()
 		defer outer.Close()
-		_, _ = io.Copy(outer, wire)
-		_, _ = io.Copy(io.Discard, wire)
+		_, _ = io.Copy(outer, conn)
+		_, _ = io.Copy(io.Discard, conn)
 	}()
 	go func() {
 		buffer := make([]byte, 4096)
@@ -90,14 +91,15 @@ func (p *powerCut) NewConn(wire net.Conn, isServer bool, scope network.PeerScope
 				return
 			}
 			if !p.happened.Load() {
-				_, _ = wire.Write(buffer[:n])
+				_, _ = conn.Write(buffer[:n])
 			}
 		}
 	}()
 	return yamux.DefaultTransport.NewConn(inner, isServer, scope)
 }
 
-// The new hub itself grafts only six of its seven peers, so the greeting on a new connection needs its GRAFTs.
+// A hub restarts while its old connections look alive. It grafts only six of its seven leaves, so the leaves must send
+// their own GRAFTs on the new connections.
 func TestHubReturnsUnnoticed(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		cut := new(powerCut)

@@ -19,9 +19,8 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// surrounded is the documented layout of an id's second half, written down a
-// second time.
-func surrounded(topic string, before, after []byte) []byte {
+// secondDigest computes the second half of a gossip id from its documented layout, independently of GossipID.
+func secondDigest(topic string, before, after []byte) []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(len(topic)))
 	b = append(b, topic...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(before)))
@@ -36,7 +35,7 @@ func TestGossipID(t *testing.T) {
 	data := encode(t, m)
 	at := bytes.Index(data, m.Payload)
 	digest := message.DigestPayload(m.Payload)
-	want := append(digest[:], surrounded(topicA, data[:at], data[at+len(m.Payload):])...)
+	want := append(digest[:], secondDigest(topicA, data[:at], data[at+len(m.Payload):])...)
 	id := GossipID(topicA, data)
 	if id != string(want) {
 		t.Errorf("id %x, want %x", id, want)
@@ -45,15 +44,14 @@ func TestGossipID(t *testing.T) {
 		t.Errorf("digest in the id: %x, %t; want %x", got, ok, digest)
 	}
 	malformed := data[:at]
-	if id := GossipID(topicA, malformed); id != string(surrounded(topicA, malformed, nil)) {
+	if id := GossipID(topicA, malformed); id != string(secondDigest(topicA, malformed, nil)) {
 		t.Errorf("id of bytes that are no message: %x", id)
 	} else if _, ok := payloadDigest(id); ok {
 		t.Error("an id of bytes that are no message has a payload's digest")
 	}
 }
 
-// TestGossipIDCoverage: it covers the topic and every byte, and what is framed
-// apart cannot be moved together.
+// The id depends on the topic, on every byte of the data, and on where the topic ends and the data begins.
 func TestGossipIDCoverage(t *testing.T) {
 	data := encode(t, sample(0, 100))
 	ids := map[string]bool{GossipID(topicA, data): true}
@@ -76,9 +74,7 @@ func TestGossipIDCoverage(t *testing.T) {
 	}
 }
 
-// forged returns copies of m's encoding that differ in what a node could
-// overlook: each is another sequence of bytes, and decodes to the same message
-// but for its proof.
+// forged returns m's encoding and variants of it. Their bytes all differ, but they have the same message hash.
 func forged(t testing.TB, m *pb.WakuMessage) map[string][]byte {
 	t.Helper()
 	data := encode(t, m)
@@ -103,8 +99,7 @@ func forged(t testing.TB, m *pb.WakuMessage) map[string][]byte {
 	}
 }
 
-// TestForgedCopies: a forged copy that arrives first does not take the place of
-// the genuine one; and all are one message.
+// A forged copy that arrives first does not suppress the genuine one. All copies are delivered, with the same hash.
 func TestForgedCopies(t *testing.T) {
 	for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {
 		t.Run(hash.String(), func(t *testing.T) {
@@ -130,7 +125,7 @@ func TestForgedCopies(t *testing.T) {
 	}
 }
 
-// FuzzGossipID: two inputs have one id if, and only if, they are equal.
+// Two inputs have the same id if, and only if, they are equal.
 func FuzzGossipID(f *testing.F) {
 	copies := forged(f, sample(0, 8))
 	for _, a := range copies {
@@ -147,8 +142,8 @@ func FuzzGossipID(f *testing.F) {
 	})
 }
 
-// Messages put together of few pieces, so that two often nearly agree: where a
-// payload begins, what is around it, in which order.
+// Different inputs have different ids, and a message's id contains its payload's digest. The inputs are built from a
+// few pieces, so that they often differ only in the payload's position or in the fields around it.
 func TestGossipIDProperty(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{
 		"\x0a\x01x", "\x0a\x02xx", "\x0a\x00", "\x0a\x03\x0a\x01x", "\x0a\x81\x00x", "x", "\x12\x01x", "\x5a\x01x", "\xaa\x06\x01x", "\x18\x00",
@@ -186,13 +181,13 @@ func TestGossipIDAllocations(t *testing.T) {
 	}
 }
 
-// TestDuplicateCost: each copy received costs at most an id over all of its bytes. On zerocopy only
-// the first does. Where msgpath.lock says so, the first shares its pass over the payload with the message's hash.
+// Each received copy costs at most one gossip id over all its bytes. On PathZerocopy only the first copy does. If the
+// message hash reuses the payload's digest, the first id is not charged for the payload.
 func TestDuplicateCost(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			counts := counters.New()
-			n := start(t, Options{Counts: counts, Path: path, Stages: []Stage{storesync}}) // which needs the hash
+			n := start(t, Options{Counts: counts, Path: path, Stages: []Stage{askHash}})
 			w := dial(t, n)
 			m := sample(0, 5_000)
 			data := encode(t, m)
@@ -202,9 +197,9 @@ func TestDuplicateCost(t *testing.T) {
 			}
 			n.seen[Received].wait(t, "copies", copies)
 			n.passed.wait(t, "deliveries", 1)
-			n.drained(t, topicA)
-			n.settle()
-			if s := n.on(topicA); s.Duplicates != copies-1 || s.Delivered != 1 {
+			n.awaitValidation(t, topicA)
+			n.closeAndCheck()
+			if s := n.stats(topicA); s.Duplicates != copies-1 || s.Delivered != 1 {
 				t.Errorf("%d copies: %+v", copies, s)
 			}
 			want := counters.Counts{IDHashes: copies, IDHashedBytes: uint64(copies * (len(topicA) + len(data)))}
@@ -219,15 +214,15 @@ func TestDuplicateCost(t *testing.T) {
 	}
 }
 
-// TestRefusedCost: what is not hashed as a message shares nothing.
+// An invalid message gets no message hash, so its gossip id is charged for all of its bytes.
 func TestRefusedCost(t *testing.T) {
 	counts := counters.New()
 	n := start(t, Options{Counts: counts, Path: PathZerocopy})
-	bad := [][]byte{encode(t, &pb.WakuMessage{Payload: []byte("no content topic")}), encode(t, exactly(t, message.DefaultMaxSize+1)), []byte("\x0a\xff")}
+	bad := [][]byte{encode(t, &pb.WakuMessage{Payload: []byte("no content topic")}), encode(t, sampleOfSize(t, message.DefaultMaxSize+1)), []byte("\x0a\xff")}
 	dial(t, n).send(topicA, bad...)
 	n.seen[Received].wait(t, "copies", len(bad))
-	n.drained(t, topicA)
-	n.settle()
+	n.awaitValidation(t, topicA)
+	n.closeAndCheck()
 	want := counters.Counts{IDHashes: uint64(len(bad))}
 	for _, data := range bad {
 		want.IDHashedBytes += uint64(len(topicA) + len(data))
@@ -241,8 +236,8 @@ func TestRefusedCost(t *testing.T) {
 	}
 }
 
-// TestOneHash: publisher, receiver and store agree, at every path and with each
-// algorithm, about messages with all and with few fields.
+// Publisher, receiver and store compute the same hash, on every path, with each algorithm, and whichever fields are
+// set.
 func TestOneHash(t *testing.T) {
 	for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {
 		for _, path := range paths {
@@ -254,7 +249,7 @@ func TestOneHash(t *testing.T) {
 }
 
 func testOneHash(t *testing.T, path Path, hash message.Algorithm) {
-	opts, store := withShelf(Options{Path: path, Hash: hash, Stages: []Stage{storesync}})
+	opts, store := withMemStore(Options{Path: path, Hash: hash, Stages: []Stage{askHash}})
 	a, b := start(t, Options{Path: path, Hash: hash}), start(t, opts)
 	store.relay = b.Relay
 	p2ptest.Connect(t, a.host, b.host)
@@ -272,12 +267,11 @@ func testOneHash(t *testing.T, path Path, hash message.Algorithm) {
 		if b.delivered()[i] != want || a.delivered()[i] != want {
 			t.Errorf("message %d: delivered with another hash", i)
 		}
-		b.findStored(t, store, want)
+		b.expectStored(t, store, want)
 	}
 }
 
-// findStored looks for a hash in the store.
-func (n *node) findStored(t *testing.T, store *shelf, want message.Hash) {
+func (n *node) expectStored(t *testing.T, store *memStore, want message.Hash) {
 	t.Helper()
 	store.mu.Lock()
 	defer store.mu.Unlock()
@@ -286,8 +280,8 @@ func (n *node) findStored(t *testing.T, store *shelf, want message.Hash) {
 	}
 }
 
-// TestPublishTwice: what is known already is at most encoded, identified and hashed again. At
-// PathZerocopy, where the validator hashes, it is not hashed again.
+// Publishing a duplicate costs at most one more encode, gossip id and hash. On PathZerocopy it costs only the encode:
+// the id is cached, and the hash is computed in the validator, which a duplicate does not reach.
 func TestPublishTwice(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -298,7 +292,7 @@ func TestPublishTwice(t *testing.T) {
 			if h, err := n.Publish(t.Context(), topicA, sample(0, 500)); !errors.Is(err, ErrDuplicate) || h != (message.Hash{}) {
 				t.Errorf("published twice: %v, %v", h, err)
 			}
-			n.settle()
+			n.closeAndCheck()
 			size := uint64(proto.Size(sample(0, 500)))
 			publishing := counters.Counts{Encodes: 2, EncodedBytes: 2 * size, Hashes: 2, HashedBytes: 2 * 500}
 			ids := counters.Counts{IDHashes: 2, IDHashedBytes: 2 * (size + uint64(len(topicA)))}
@@ -315,11 +309,11 @@ func TestPublishTwice(t *testing.T) {
 	}
 }
 
-// TestPublisherIsCharged: a publisher's own handler has its message as soon as
-// gossipsub does, and asks for the hash too. It never pays for it.
+// A published message's hash is never charged to the publisher's stage, although the stage may ask for it before
+// Publish has returned.
 func TestPublisherIsCharged(t *testing.T) {
 	counts := counters.New()
-	n := start(t, Options{Counts: counts, Path: PathZerocopy, AllowNoPeers: true, Stages: []Stage{storesync}})
+	n := start(t, Options{Counts: counts, Path: PathZerocopy, AllowNoPeers: true, Stages: []Stage{askHash}})
 	var sent batch
 	for i := range 500 {
 		m := sample(i, 200)
@@ -333,14 +327,14 @@ func TestPublisherIsCharged(t *testing.T) {
 		if paid := bySite(counters.Load(counts))["relaytest.storesync"]; paid != (counters.Counts{}) {
 			t.Errorf("a stage was charged: %+v", paid)
 		}
-		checkCounts(t, "node", counts, sent.sharing(t, PathZerocopy, message.Blake3, "A").expect(t, "macro", PathZerocopy, "A"))
+		checkCounts(t, "node", counts, sent.withSharedDigest(t, PathZerocopy, message.Blake3, "A").expect(t, "macro", PathZerocopy, "A"))
 	}
 }
 
-// TestInjectedID: whoever injects a message may have computed its ID in any way.
+// Inject must not take the payload's digest from m.ID, which the caller may have computed in any way.
 func TestInjectedID(t *testing.T) {
 	n := start(t, Options{Path: PathZerocopy})
-	m := received(topicA, encode(t, sample(0, 100)))
+	m := gossipMessage(topicA, encode(t, sample(0, 100)))
 	m.ID = GossipID(topicA, encode(t, sample(1, 100)))
 	if err := n.Inject(t.Context(), m); err != nil {
 		t.Fatal(err)

@@ -6,8 +6,8 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 )
 
-// TestIntake: each message that was accepted is handed on once, by gossipsub or by takeAccepted,
-// and none is accepted when the topic is being left.
+// Each message that was accepted is handed on once, by gossipsub or by takeAccepted, and none is accepted when the
+// topic is being left.
 func TestIntake(t *testing.T) {
 	in := newIntake()
 	if in.begin() {

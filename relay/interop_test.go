@@ -15,51 +15,51 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// bare is a gossipsub router without a Relay.
-type bare struct {
-	host    host.Host
-	topic   *pubsub.Topic
-	sub     *pubsub.Subscription
-	grafted *grafts
+// bareRouter is a gossipsub router without a Relay.
+type bareRouter struct {
+	host   host.Host
+	topic  *pubsub.Topic
+	sub    *pubsub.Subscription
+	tracer *controlTracer
 }
 
-// grafts is a tracer that counts them, and the messages that peers do not want.
-type grafts struct {
+// controlTracer counts GRAFTs in count, and the ids of received IDONTWANTs in unwanted.
+type controlTracer struct {
 	count
-	told count
+	unwanted count
 }
 
-func (g *grafts) Graft(peer.ID, string) { g.add() }
+func (g *controlTracer) Graft(peer.ID, string) { g.add() }
 
-func (*grafts) OnNewOutboundStream(peer.ID, protocol.ID)             {}
-func (*grafts) OnClosedOutboundStream(peer.ID)                       {}
-func (*grafts) Join(string)                                          {}
-func (*grafts) Leave(string)                                         {}
-func (*grafts) Prune(peer.ID, string)                                {}
-func (*grafts) ValidateMessage(*pubsub.Message)                      {}
-func (*grafts) DeliverMessage(*pubsub.Message)                       {}
-func (*grafts) RejectMessage(*pubsub.Message, string)                {}
-func (*grafts) DuplicateMessage(*pubsub.Message)                     {}
-func (*grafts) ThrottlePeer(peer.ID)                                 {}
-func (*grafts) SendRPC(*pubsub.RPC, peer.ID)                         {}
-func (*grafts) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
-func (*grafts) DropRPC(*pubsub.RPC, peer.ID)                         {}
-func (*grafts) UndeliverableMessage(*pubsub.Message)                 {}
+func (*controlTracer) OnNewOutboundStream(peer.ID, protocol.ID)             {}
+func (*controlTracer) OnClosedOutboundStream(peer.ID)                       {}
+func (*controlTracer) Join(string)                                          {}
+func (*controlTracer) Leave(string)                                         {}
+func (*controlTracer) Prune(peer.ID, string)                                {}
+func (*controlTracer) ValidateMessage(*pubsub.Message)                      {}
+func (*controlTracer) DeliverMessage(*pubsub.Message)                       {}
+func (*controlTracer) RejectMessage(*pubsub.Message, string)                {}
+func (*controlTracer) DuplicateMessage(*pubsub.Message)                     {}
+func (*controlTracer) ThrottlePeer(peer.ID)                                 {}
+func (*controlTracer) SendRPC(*pubsub.RPC, peer.ID)                         {}
+func (*controlTracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+func (*controlTracer) DropRPC(*pubsub.RPC, peer.ID)                         {}
+func (*controlTracer) UndeliverableMessage(*pubsub.Message)                 {}
 
 // newBare starts gossipsub that speaks one protocol, with the mesh feature, and
 // joins topicA.
-func newBare(t *testing.T, p protocol.ID) *bare {
+func newBare(t *testing.T, p protocol.ID) *bareRouter {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	b := &bare{host: p2ptest.Host(t), grafted: new(grafts)}
+	b := &bareRouter{host: p2ptest.Host(t), tracer: new(controlTracer)}
 	mesh := func(f pubsub.GossipSubFeature, _ protocol.ID) bool { return f == pubsub.GossipSubFeatureMesh }
 	ps, err := pubsub.NewGossipSub(ctx, b.host,
 		pubsub.WithGossipSubProtocols([]protocol.ID{p}, mesh),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithNoAuthor(),
 		pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string { return string(m.GetData()) }),
-		pubsub.WithRawTracer(b.grafted))
+		pubsub.WithRawTracer(b.tracer))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,15 +72,14 @@ func newBare(t *testing.T, p protocol.ID) *bare {
 	return b
 }
 
-// TestProtocols: peers that speak one of our protocols alone graft and exchange
-// messages with a Relay, both ways.
+// A peer that speaks only one of the Relay's protocols can graft it and exchange messages in both directions.
 func TestProtocols(t *testing.T) {
 	for _, p := range []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v11, pubsub.GossipSubID_v12} {
 		t.Run(string(p), func(t *testing.T) {
 			n, b := start(t, Options{}), newBare(t, p)
 			p2ptest.Connect(t, b.host, n.host)
 			n.waitMesh(topicA, 1)
-			b.grafted.wait(t, "grafts", 1)
+			b.tracer.wait(t, "grafts", 1)
 			theirs := encode(t, sample(1, 2_000))
 			if err := b.topic.Publish(t.Context(), theirs); err != nil {
 				t.Fatal(err)
@@ -96,8 +95,7 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// TestFeature: gossipsub would not grant the mesh to the Waku protocol, without
-// which two peers that speak it never graft.
+// hasFeature gives ProtocolWaku a mesh, which gossipsub's default does not. Without it, Waku peers would never graft.
 func TestFeature(t *testing.T) {
 	if pubsub.GossipSubDefaultFeatures(pubsub.GossipSubFeatureMesh, ProtocolWaku) {
 		t.Error("gossipsub grants the mesh by itself")

@@ -37,7 +37,7 @@ func TestLateGraftsEndWithTheRelay(t *testing.T) {
 		n := start(t, Options{Network: NetworkWaku})
 		n.lateGrafts.send = func(p peer.ID) { t.Errorf("GRAFTs from %s the end were sent", string(p)) }
 		n.lateGrafts.postpone("before")
-		n.settle()
+		n.closeAndCheck()
 		n.lateGrafts.postpone("after")
 		time.Sleep(2 * time.Minute)
 	})

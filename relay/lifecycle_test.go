@@ -15,19 +15,18 @@ import (
 
 func TestRunTwice(t *testing.T) {
 	n := start(t, Options{})
-	if err := n.Run(t.Context()); !errors.Is(err, ErrClosed) { // at once, while the first runs
+	if err := n.Run(t.Context()); !errors.Is(err, ErrClosed) { // the first Run is still running
 		t.Errorf("second run: %v", err)
 	}
-	n.publishAlone(t)
-	n.settle()
+	n.expectNoPeers(t)
+	n.closeAndCheck()
 	if err := n.Run(t.Context()); !errors.Is(err, ErrClosed) {
 		t.Errorf("run after close: %v", err)
 	}
 }
 
-// publishAlone publishes one message and expects that there is no peer for it:
-// the topic is joined and works.
-func (n *node) publishAlone(t *testing.T) {
+// expectNoPeers checks that Publish returns ErrNoPeers, which shows that the topic is still joined.
+func (n *node) expectNoPeers(t *testing.T) {
 	t.Helper()
 	if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrNoPeers) {
 		t.Errorf("publish: %v", err)
@@ -64,7 +63,7 @@ func TestCloseAtOnceWithRun(t *testing.T) {
 			})
 		}
 		closing.Wait()
-		expectError(t, <-ran, ErrClosed)
+		expectNilOr(t, <-ran, ErrClosed)
 		if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrNotJoined) {
 			t.Errorf("publish after close: %v", err)
 		}
@@ -90,10 +89,10 @@ func TestContextEndsRun(t *testing.T) {
 	}
 }
 
-// TestRunCannotJoin: what fails to start is undone and named.
+// If Run cannot join a topic, its error names the topic, and it leaves the topics that it has joined.
 func TestRunCannotJoin(t *testing.T) {
 	n := unstarted(t, p2ptest.Host(t), Options{})
-	n.opts.Topics = []string{topicA, topicA} // past Validate
+	n.opts.Topics = []string{topicA, topicA} // set after New, which would refuse the duplicate
 	err := n.Run(t.Context())
 	if !errors.Is(err, ErrJoined) {
 		t.Errorf("run: %v", err)
@@ -113,7 +112,7 @@ func TestJoinLeaveRejoin(t *testing.T) {
 	if err := a.Join(topicA); !errors.Is(err, ErrJoined) {
 		t.Errorf("second join: %v", err)
 	}
-	a.publish(topicA, sample(0, 8)) // the first registration stands
+	a.publish(topicA, sample(0, 8)) // the failed Join has left the topic working
 	b.passed.wait(t, "deliveries", 1)
 	for _, name := range []string{"", "\xff"} {
 		if err := a.Join(name); err == nil {
@@ -141,9 +140,8 @@ func TestJoinLeaveRejoin(t *testing.T) {
 	a.passed.wait(t, "deliveries, one of them to itself", 2)
 }
 
-// TestLeaveHandsOverAccepted: messages that were accepted and have not reached
-// the subscription yet, because gossipsub is busy, when their topic is left. gossipsub
-// sends them to the peers before it leaves the topic.
+// A topic is left while gossipsub is too busy to have queued an accepted message. The message must still be delivered,
+// and be sent to the peers before the node unsubscribes.
 func TestLeaveHandsOverAccepted(t *testing.T) {
 	var n *node
 	var busy *gate
@@ -185,26 +183,26 @@ func TestLeaveHandsOverAccepted(t *testing.T) {
 		}
 		left := make(chan error, 1)
 		go func() { left <- n.Leave(topicB) }()
-		<-(<-validators).Done() // it has begun
+		<-(<-validators).Done() // Leave has begun: it cancels the validators' context
 		busy.open()
 		if err := <-left; err != nil {
 			t.Fatal(err)
 		}
-		if s := n.on(topicB); s.Published != uint64(i+1) || s.Delivered != s.Published {
+		if s := n.stats(topicB); s.Published != uint64(i+1) || s.Delivered != s.Published {
 			t.Fatalf("after leave %d: %+v", i, s)
 		}
 	}
 	b.passed.wait(t, "deliveries on both topics", 40)
 }
 
-// TestStoredAfterLeave: a store that answers when the topic was left long ago.
+// Stored still delivers and counts a message after its topic was left.
 func TestStoredAfterLeave(t *testing.T) {
 	held := make(chan *message.Envelope, 10)
 	store := func(_ context.Context, env *message.Envelope) error { held <- env; return nil }
 	n := start(t, Options{Store: store})
 	dial(t, n).send(topicA, samples(t, 0, 3, 8)...)
 	n.seen[Received].wait(t, "copies", 3)
-	n.drained(t, topicA)
+	n.awaitValidation(t, topicA)
 	if err := n.Leave(topicA); err != nil {
 		t.Fatal(err)
 	}
@@ -214,13 +212,13 @@ func TestStoredAfterLeave(t *testing.T) {
 	for _, err := range []error{nil, fmt.Errorf("again: %w", ErrDuplicate), errRefused} {
 		n.Stored(t.Context(), <-held, err)
 	}
-	n.settle()
-	if s := n.on(topicA); s.Delivered != 1 || s.Known != 1 || s.Causes[DropStore] != 1 || n.passed.load() != 1 {
+	n.closeAndCheck()
+	if s := n.stats(topicA); s.Delivered != 1 || s.Known != 1 || s.Causes[DropStore] != 1 || n.passed.load() != 1 {
 		t.Errorf("want 1 delivered, 1 known, 1 dropped: %+v", s)
 	}
 }
 
-// TestStoredOfAnUnknownTopic: somebody else than the relay may use its store.
+// Stored accepts a topic that was never joined, because the relay may not be the store's only user.
 func TestStoredOfAnUnknownTopic(t *testing.T) {
 	ran := 0
 	r, err := New(p2ptest.Host(t), Options{Stages: []Stage{func(context.Context, *message.Envelope) error { ran++; return nil }}})
@@ -236,18 +234,17 @@ func TestStoredOfAnUnknownTopic(t *testing.T) {
 	}
 }
 
-// TestCloseEndsValidators: a validator that waits for its context does not hold
-// up Close, and its message is accounted for.
+// A validator that waits for its context does not hold up Close, and its message is accounted for.
 func TestCloseEndsValidators(t *testing.T) {
 	g := newGate(t)
 	n := start(t, Options{Validators: []Validator{g.pass}})
 	dial(t, n).send(topicA, samples(t, 0, 3, 8)...)
 	g.waiting.wait(t, "copies in validation", 3)
-	n.settle()
-	expectCauses(t, n.on(topicA), map[Cause]uint64{DropLeft: 3})
+	n.closeAndCheck()
+	expectCauses(t, n.stats(topicA), map[Cause]uint64{DropLeft: 3})
 }
 
-// TestNew refuses what Run could not start.
+// New reports a nil host and invalid options in one error.
 func TestNew(t *testing.T) {
 	_, err := New(nil, Options{Path: 9})
 	if err == nil || !strings.Contains(err.Error(), "host is nil") || !strings.Contains(err.Error(), "Path 9") {

@@ -25,9 +25,9 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
-// listener is a wire that also reads what the node sends.
+// listener is a rawPeer that also reads what the node sends.
 type listener struct {
-	*wire
+	*rawPeer
 	rpcs    chan *pubsubpb.RPC
 	streams chan network.Stream
 }
@@ -52,7 +52,7 @@ func listenOn(t *testing.T, h host.Host, n *node) *listener {
 			l.rpcs <- rpc
 		}
 	})
-	l.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
+	l.rawPeer = dialFrom(t, h, n, pubsub.GossipSubID_v11)
 	l.awaitTopics()
 	return l
 }
@@ -105,7 +105,8 @@ func sameIdentity(t *testing.T, h host.Host) host.Host {
 	return again
 }
 
-// TestGreetingFollowsAdmission: a peer that answered the greeting before gossipsub knows it would escape its penalties.
+// The greeting, which has the node's subscriptions, waits until gossipsub knows the peer (Host.Admit). A peer that
+// answered it earlier would escape its penalties.
 func TestGreetingFollowsAdmission(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const id = "/gossip"
@@ -136,8 +137,8 @@ func TestGreetingFollowsAdmission(t *testing.T) {
 	})
 }
 
-// TestComesBack: a peer whose machine has vanished connects again, while its old connection
-// looks alive. Messages pass both ways at once, and still when that connection has ended.
+// A peer whose machine has vanished reconnects while its old connection looks alive. Messages pass both ways
+// immediately, and delivery continues after the old connection has ended.
 func TestComesBack(t *testing.T) {
 	t.Parallel()
 	const messages = 200
@@ -156,7 +157,7 @@ func TestComesBack(t *testing.T) {
 	back := startOn(t, again, Options{})
 	p2ptest.Connect(t, back.host, stays.host)
 	back.waitMesh(topicA, 1)
-	// gossipsub forgets the peer's topics with its old stream. Its messages come after it has announced them again.
+	// gossipsub forgets back's topics with the old stream. back sends first: its messages follow its new subscription.
 	back.burst(0, messages, 100)
 	expectAll(t, messages, stays, back)
 	stays.burst(messages, 2*messages, 100)
@@ -177,14 +178,13 @@ func TestComesBack(t *testing.T) {
 	expectAll(t, 3*messages, stays, back)
 }
 
-// TestRestartKeepsMesh: a node that ends asks its peers for no backoff, so that it is back in
-// their meshes right after a restart.
+// A stopping node sends no PRUNE, whose backoff would keep it out of its peers' meshes after a restart.
 func TestRestartKeepsMesh(t *testing.T) {
 	n := start(t, Options{})
 	l := listen(t, n)
 	l.graft(topicA)
 	n.waitMesh(topicA, 1)
-	n.settle()
+	n.closeAndCheck()
 	for len(l.rpcs) > 0 {
 		if rpc := <-l.rpcs; len(rpc.GetControl().GetPrune()) > 0 {
 			t.Errorf("the node has sent %v", rpc)
@@ -192,8 +192,8 @@ func TestRestartKeepsMesh(t *testing.T) {
 	}
 }
 
-// TestStreamIsReplaced: a peer that resets the node's stream stays a subscriber, also more often
-// than the four times after which gossipsub gives up, and is told the node's topics each time.
+// A peer that resets the node's stream stays a subscriber, and gets the node's topics on each new stream. Plain
+// gossipsub would give up after four resets.
 func TestStreamIsReplaced(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{})
@@ -209,8 +209,8 @@ func TestStreamIsReplaced(t *testing.T) {
 	})
 }
 
-// TestPeerBeginsAnew: plain gossipsub forgets the node's topics when its stream fails. They are
-// announced again when it opens another.
+// A plain gossipsub peer forgets the node's topics when the peer's own stream fails. So the node sends them again when
+// the peer opens a new stream.
 func TestPeerBeginsAnew(t *testing.T) {
 	n := start(t, Options{})
 	l := listen(t, n)
@@ -221,15 +221,15 @@ func TestPeerBeginsAnew(t *testing.T) {
 	l.awaitTopics()
 }
 
-// TestForgottenPeerAnnouncesAgain: if gossipsub has forgotten the topics of a peer that is
-// connected, the peer's stream is ended, so that it announces them on a new one.
+// If gossipsub has forgotten the topics of a connected peer, the node resets the peer's stream, so that the peer
+// subscribes again on a new one.
 func TestForgottenPeerAnnouncesAgain(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{})
 		l := listen(t, n)
 		l.graft(topicA)
 		n.waitMesh(topicA, 1)
-		l.host.RemoveStreamHandler(pubsub.GossipSubID_v11) // ends the link at its next stream
+		l.host.RemoveStreamHandler(pubsub.GossipSubID_v11) // the node cannot replace its stream, and drops the peer
 		_ = (<-l.streams).Reset()
 		n.awaitPeers(0)
 		l.host.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
@@ -242,8 +242,7 @@ func TestForgottenPeerAnnouncesAgain(t *testing.T) {
 	})
 }
 
-// TestPeerReplacesStream: gossipsub leaves a peer out between two of its streams. The peer then
-// hears of what was published meanwhile.
+// gossipsub sends a peer nothing while the peer replaces its stream. The peer then gets an IHAVE of what it missed.
 func TestPeerReplacesStream(t *testing.T) {
 	n := start(t, Options{AllowNoPeers: true})
 	l := listen(t, n)
@@ -257,7 +256,7 @@ func TestPeerReplacesStream(t *testing.T) {
 	l.awaitHave(GossipID(topicA, encode(t, sample(0, 8))))
 }
 
-// TestBackWithOtherTopic: a peer that is in the mesh from an earlier stream is no subscriber.
+// A peer whose new stream does not subscribe to a topic is no subscriber, even if it is still in the topic's mesh.
 func TestBackWithOtherTopic(t *testing.T) {
 	n := start(t, Options{})
 	l := listen(t, n)
@@ -270,23 +269,23 @@ func TestBackWithOtherTopic(t *testing.T) {
 	}
 }
 
-// refusing is a host on which the first streams cannot be opened.
-type refusing struct {
+// refusingHost is a host whose first calls of NewStream fail.
+type refusingHost struct {
 	host.Host
 	refusals atomic.Int64
 }
 
-func (h *refusing) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
+func (h *refusingHost) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
 	if h.refusals.Add(-1) >= 0 {
 		return nil, network.ErrResourceLimitExceeded
 	}
 	return h.Host.NewStream(ctx, p, ids...)
 }
 
-// TestFirstStreamsFail: a node goes on trying to reach a peer that is connected.
+// A node goes on trying to reach a peer that is connected.
 func TestFirstStreamsFail(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		h := &refusing{Host: p2ptest.Host(t)}
+		h := &refusingHost{Host: p2ptest.Host(t)}
 		h.refusals.Store(4)
 		a, b := startOn(t, h, Options{}), start(t, Options{})
 		connect(t, b, a)
@@ -295,14 +294,14 @@ func TestFirstStreamsFail(t *testing.T) {
 	})
 }
 
-// TestDepartedLeavesMesh: a peer that the node never had a stream to does not stay in the mesh.
+// A peer that disconnects leaves the mesh, even if the node never had a stream to it.
 func TestDepartedLeavesMesh(t *testing.T) {
 	n := start(t, Options{})
 	departs, other := dial(t, n), dial(t, n)
 	departs.graft(topicA)
 	n.waitMesh(topicA, 1)
 	_ = departs.host.Close()
-	for ctx := p2ptest.Deadline(t); n.on(topicA).Mesh > 0; n.sync(t) {
+	for ctx := p2ptest.Deadline(t); n.stats(topicA).Mesh > 0; n.syncEventLoop(t) {
 		if other.subscribe(topicB); ctx.Err() != nil {
 			t.Fatal("the peer is still in the mesh")
 		}

@@ -52,7 +52,7 @@ func withNwakuChain(t *testing.T, name string, shards int, test func(*testing.T,
 // restartHub starts the hub again at a fraction of a second after a heartbeat of the leaf.
 func (c *nwakuChain) restartHub(fraction time.Duration) {
 	h := c.hub.host
-	c.hub.settle()
+	c.hub.closeAndCheck()
 	for _, p := range h.Network().Peers() {
 		_ = h.Network().ClosePeer(p)
 	}
@@ -106,8 +106,9 @@ func TestNwakuAfterTwoRestarts(t *testing.T) {
 		withNwakuChain(t, fmt.Sprint(shards, " shards"), shards, func(t *testing.T, c *nwakuChain) {
 			c.restartHub(600 * time.Millisecond)
 			if shards == 64 {
-				// The GRAFTs after the first restart fall into a backoff of which the hub cannot know. From about
-				// 32 shards on, their penalty alone silences its gossip, which is a limit in docs/waku.md.
+				// The GRAFTs after the first restart violate a backoff that the hub cannot know of. From about 32
+				// shards on, that penalty alone makes the leaf ignore the hub's IHAVEs. docs/waku.md lists this
+				// limitation.
 				c.leaf.forgetPenalty()
 			}
 			c.restartHub(400 * time.Millisecond)
@@ -119,7 +120,8 @@ func TestNwakuAfterTwoRestarts(t *testing.T) {
 	}
 }
 
-// The leaf grafts only once, as soon as it may. The hub has enough other peers, and does not graft it.
+// After two restarts, the hub must accept the leaf's only GRAFT, sent as soon as the leaf's backoff ends. The hub has
+// enough other peers, and would not graft the leaf itself.
 func TestHubRestartsTwice(t *testing.T) {
 	const shards = 8
 	for fraction := 250 * time.Millisecond; fraction < 600*time.Millisecond; fraction += 100 * time.Millisecond {

@@ -19,13 +19,13 @@ import (
 const (
 	nwakuIdleCheck       = 5 * time.Minute // a stream that has carried nothing between two checks is reset
 	nwakuBackoff         = time.Minute
-	nwakuBackoffSlack    = 4 * time.Second // at the end of a backoff, in which a GRAFT is accepted
+	nwakuBackoffSlack    = 4 * time.Second // a GRAFT is accepted this long before a backoff ends
 	nwakuScoreInterval   = 12 * time.Second
 	nwakuGossipThreshold = -100
-	nwakuRequests        = 10 // of announced messages, in a heartbeat
+	nwakuMaxRequests     = 10 // most announced messages that are requested per heartbeat
 )
 
-// An nwakuPeer has the habits that library.go lists, and one neighbour, the hub. It needs virtual time.
+// An nwakuPeer simulates nwaku as library.go describes it. Its only neighbour is the hub. It needs virtual time.
 type nwakuPeer struct {
 	t         *testing.T
 	host, hub host.Host
@@ -39,12 +39,12 @@ type nwakuPeer struct {
 	received map[string]bool      // by gossip id
 	requests int                  // since the last heartbeat
 
-	credit, penalty    float64 // of the hub, for its deliveries and its GRAFTs
+	credit, penalty    float64 // the hub earns credit for deliveries, and a penalty for early GRAFTs
 	score, lowestScore float64
 }
 
-// startNwakuPeer returns a connected peer whose heartbeats are at whole seconds. Otherwise chance would decide
-// whether one falls between the exact and the rounded end of a backoff.
+// startNwakuPeer returns a connected peer whose heartbeats are at whole seconds. The hub rounds a restored backoff
+// down, and otherwise chance would decide whether a heartbeat falls between the rounded and the exact end.
 func startNwakuPeer(t *testing.T, hub *node) *nwakuPeer {
 	p := &nwakuPeer{
 		t: t, host: p2ptest.Host(t), hub: hub.host, topics: hub.Topics(),
@@ -82,7 +82,7 @@ func (p *nwakuPeer) connect() {
 	p.replaceStream()
 }
 
-// replaceStream also empties the meshes and begins their backoffs, without a PRUNE.
+// replaceStream opens a new stream to the hub. It also empties the meshes and starts their backoffs, without a PRUNE.
 func (p *nwakuPeer) replaceStream() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,7 +141,7 @@ func (p *nwakuPeer) handle(rpc *pubsubpb.RPC) {
 	}
 	for _, have := range rpc.GetControl().GetIhave() {
 		for _, id := range have.GetMessageIDs() {
-			if !p.received[id] && p.requests < nwakuRequests && p.score >= nwakuGossipThreshold {
+			if !p.received[id] && p.requests < nwakuMaxRequests && p.score >= nwakuGossipThreshold {
 				p.requests++
 				p.sendControl(&pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{id}}}})
 			}

@@ -20,7 +20,7 @@ func flipped(data []byte, at int) []byte {
 	return data
 }
 
-// TestOriginalsCompare: no message gets the id of another, wherever they differ.
+// The cache never returns the id of another message, whichever byte the two differ in.
 func TestOriginalsCompare(t *testing.T) {
 	t.Parallel()
 	data := encode(t, sample(0, 4*sampleBytes))
@@ -37,12 +37,12 @@ func TestOriginalsCompare(t *testing.T) {
 		check(topicA, data[:at])
 		check(topicB, data)
 	}
-	if o := (&original{topic: topicA, data: data}); o.equals(topicB, data) { // their places differ, except by chance
+	if o := (&original{topic: topicA, data: data}); o.equals(topicB, data) { // in case their cache keys collide
 		t.Error("a message is taken for one on another topic")
 	}
 }
 
-// TestOriginalsIdentifyOnce: copies that arrive at the same time share one original and one id.
+// Copies that arrive at the same time share one cache entry, and their id is computed once.
 func TestOriginalsIdentifyOnce(t *testing.T) {
 	t.Parallel()
 	const copies = 8
@@ -99,7 +99,7 @@ func TestOriginalsBound(t *testing.T) {
 	}
 }
 
-// TestOriginalsExpire: a message stays for one generation at least, and an idle node holds none.
+// A message stays cached for at least one rotationInterval, and an idle cache is empty after two.
 func TestOriginalsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, data := newOriginals(), []byte("message")
@@ -117,7 +117,7 @@ func TestOriginalsExpire(t *testing.T) {
 	})
 }
 
-// freeze keeps an empty cache from aging with time, however slow the machine is.
+// freeze disables the timed rotation of an empty cache, so that no entry expires on a slow machine.
 func (c *originals) freeze() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -50,7 +50,8 @@ var callerContexts = map[string]func() (context.Context, context.CancelFunc){
 	},
 }
 
-// Twice PeerRate is offered. About PeerRate calls succeed, all of them arrive, and no debt remains.
+// Publish is called at twice PeerRate. About PeerRate calls a second succeed, all their messages arrive, and the failed
+// calls do not delay a later one.
 func TestOverloadKeepsThroughput(t *testing.T) {
 	for name, newContext := range callerContexts {
 		t.Run(name, func(t *testing.T) {
@@ -64,7 +65,7 @@ func TestOverloadKeepsThroughput(t *testing.T) {
 				if waited := time.Since(began); waited > 2*time.Second/overloadRate {
 					t.Errorf("the call after the overload waited %v", waited)
 				}
-				expectAll(t, int(a.on(topicA).Published), a, b)
+				expectAll(t, int(a.stats(topicA).Published), a, b)
 			})
 		})
 	}
@@ -88,7 +89,7 @@ func TestOverloadWithLaggingApplication(t *testing.T) {
 	})
 }
 
-// Calls that wait end before their messages are too old for an archive, whatever they wait for.
+// Whatever Publish waits for, it returns before its message is too old for an archive.
 func TestAdmissionHasOneDeadline(t *testing.T) {
 	slowStage := func(ctx context.Context, _ *message.Envelope) error { return pause(ctx, time.Second/overloadRate, nil) }
 	for name, o := range map[string]Options{
@@ -110,7 +111,7 @@ func TestAdmissionHasOneDeadline(t *testing.T) {
 				}
 				calls.Wait()
 				limit := a.opts.maxWait() / 2
-				s := a.on(topicA)
+				s := a.stats(topicA)
 				if took := time.Since(began); took > limit || float64(s.Published) < limit.Seconds()*overloadRate || s.PublishRefused == 0 {
 					t.Errorf("the calls took %v, want at most %v at the full rate: %+v", took, limit, s)
 				}

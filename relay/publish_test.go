@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// TestPublishBytes: the bytes are sent as they are, with fields in an order that this
-// module's encoder never writes, and are decoded and hashed no more often than a message that comes in.
+// PublishBytes sends its bytes unchanged, even if their fields are in an order that this module's encoder never writes.
+// Each call decodes and hashes them at most once.
 func TestPublishBytes(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestPublishBytes(t *testing.T) {
 				if _, err := a.PublishBytes(p2ptest.Deadline(t), topicA, data); !errors.Is(err, ErrDuplicate) {
 					t.Errorf("published twice: %v", err)
 				}
-				a.settle()
+				a.closeAndCheck()
 				want := counters.Counts{Decodes: 2, DecodedBytes: 2 * uint64(len(data)), Hashes: 2, HashedBytes: 2 * 500}
 				if path == PathZerocopy {
 					want.Hashes, want.HashedBytes = 1, 500
@@ -51,10 +51,10 @@ func TestPublishBytes(t *testing.T) {
 	}
 }
 
-// TestPublishBytesRefused: errors and counts are those of Publish.
+// PublishBytes refuses a message with the same errors and statistics as Publish.
 func TestPublishBytesRefused(t *testing.T) {
 	n, alone := start(t, Options{AllowNoPeers: true}), start(t, Options{})
-	large := encode(t, exactly(t, message.DefaultMaxSize+1))
+	large := encode(t, sampleOfSize(t, message.DefaultMaxSize+1))
 	for name, c := range map[string]struct {
 		n     *node
 		topic string
@@ -70,12 +70,12 @@ func TestPublishBytesRefused(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, h, err)
 		}
 	}
-	if s := n.on(topicA); s.PublishRefused != 2 || s.Published != 0 || alone.on(topicA).PublishNoPeers != 1 {
-		t.Errorf("want 2 refused and 1 without peers: %+v, %+v", s, alone.on(topicA))
+	if s := n.stats(topicA); s.PublishRefused != 2 || s.Published != 0 || alone.stats(topicA).PublishNoPeers != 1 {
+		t.Errorf("want 2 refused and 1 without peers: %+v, %+v", s, alone.stats(topicA))
 	}
 }
 
-// TestPublishBytesRestores: the store is handed them as messages that may be old.
+// A message from PublishBytes may be old, so it goes to Options.Restore instead of Options.Store.
 func TestPublishBytesRestores(t *testing.T) {
 	for _, path := range paths {
 		var stored, restored atomic.Int64

@@ -2,6 +2,5 @@
 
 package relay
 
-// raceEnabled reports that sync.Pool drops items at random, so that allocations
-// mean nothing.
+// Under the race detector sync.Pool drops items at random, so allocation counts mean nothing.
 const raceEnabled = true

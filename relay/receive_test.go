@@ -13,8 +13,7 @@ import (
 
 var siteRecover = counters.NewSite("relaytest.recover")
 
-// recovered returns the Envelope of the i-th message, as whoever fetched it hands
-// it on: decoded and hashed.
+// recovered returns sample i as a caller of Receive would pass it: in an Envelope that is already decoded and hashed.
 func (n *node) recovered(i int) *message.Envelope {
 	n.t.Helper()
 	env := message.Wrap(n.opts.Counts, n.Format(), topicA, encode(n.t, sample(i, 8)))
@@ -24,14 +23,14 @@ func (n *node) recovered(i int) *message.Envelope {
 	return env
 }
 
-// TestReceive: what came another way passes validators, store and stages once,
-// is forwarded to nobody, and what is refused is counted; the accounts balance.
+// A message given to Receive passes the validators, the store and the stages once, and is not forwarded. Refused
+// messages are counted.
 func TestReceive(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				var calls atomic.Int64
-				opts, store := withShelf(Options{Path: path, Validators: []Validator{func(_ context.Context, env *message.Envelope) error {
+				opts, store := withMemStore(Options{Path: path, Validators: []Validator{func(_ context.Context, env *message.Envelope) error {
 					calls.Add(1)
 					if m, _ := env.Message(siteAsk); m.GetTimestamp()%10 == 3 {
 						return errRefused
@@ -49,19 +48,19 @@ func TestReceive(t *testing.T) {
 				if err := a.Receive(t.Context(), a.recovered(0)); err != nil {
 					t.Errorf("a message that the store has: %v", err)
 				}
-				b.publish(topicA, sample(4, 8)) // gossipsub does not know it: the store does
+				b.publish(topicA, sample(4, 8)) // new to a's gossipsub, but a duplicate to its store
 				b.publish(topicA, sample(5, 8))
 				a.seen[Received].wait(t, "copies", 2)
 				a.passed.wait(t, "deliveries", 5)
-				a.drained(t, topicA)
-				a.settle()
-				b.settle()
-				s := a.on(topicA)
+				a.awaitValidation(t, topicA)
+				a.closeAndCheck()
+				b.closeAndCheck()
+				s := a.stats(topicA)
 				if s.Recovered != 6 || s.Delivered != 5 || s.Known != 2 || calls.Load() != 8 || len(store.stored) != 5 {
 					t.Errorf("%d stored, %d validations, %+v", len(store.stored), calls.Load(), s)
 				}
 				expectCauses(t, s, map[Cause]uint64{RejectValidator: 1})
-				if r := b.on(topicA).Received; r != 0 || s.Sent != 0 {
+				if r := b.stats(topicA).Received; r != 0 || s.Sent != 0 {
 					t.Errorf("%d forwarded, %d arrived", s.Sent, r)
 				}
 			})
@@ -69,7 +68,7 @@ func TestReceive(t *testing.T) {
 	}
 }
 
-// TestReceiveRestores: Restore takes the place of Store, and its error comes back.
+// Receive calls Options.Restore instead of Options.Store, and returns its error.
 func TestReceiveRestores(t *testing.T) {
 	never := func(context.Context, *message.Envelope) error { t.Error("Store was called"); return nil }
 	refusing := func(context.Context, *message.Envelope) error { return errRefused }
@@ -77,11 +76,11 @@ func TestReceiveRestores(t *testing.T) {
 	if err := n.Receive(t.Context(), n.recovered(0)); !errors.Is(err, errRefused) {
 		t.Errorf("receive: %v, want the store's error", err)
 	}
-	n.settle()
-	expectCauses(t, n.on(topicA), map[Cause]uint64{DropStore: 1})
+	n.closeAndCheck()
+	expectCauses(t, n.stats(topicA), map[Cause]uint64{DropStore: 1})
 }
 
-// TestReceiveRefuses: errors by which a caller may branch.
+// A caller can tell the reasons for Receive's errors apart with errors.Is.
 func TestReceiveRefuses(t *testing.T) {
 	n := start(t, Options{})
 	other := message.Wrap(n.opts.Counts, n.Format(), "never joined", nil)
@@ -97,30 +96,29 @@ func TestReceiveRefuses(t *testing.T) {
 	if err := n.Receive(ctx, n.recovered(0)); !errors.Is(err, context.Canceled) || errors.Is(err, ErrRejected) || errors.Is(err, ErrNotJoined) {
 		t.Errorf("ended context: %v, want the context's error and no refusal", err)
 	}
-	n.settle()
+	n.closeAndCheck()
 	if err := n.Receive(t.Context(), n.recovered(1)); !errors.Is(err, ErrNotJoined) {
 		t.Errorf("closed relay: %v", err)
 	}
-	expectCauses(t, n.on(topicA), map[Cause]uint64{RejectTopic: 1, DropLeft: 1})
+	expectCauses(t, n.stats(topicA), map[Cause]uint64{RejectTopic: 1, DropLeft: 1})
 }
 
-// TestReceiveEnds: the caller's context ends while a validator is at work.
+// If the caller's context ends during validation, Receive returns the context's error, and not ErrRejected.
 func TestReceiveEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	n := start(t, Options{Validators: []Validator{func(ctx context.Context, _ *message.Envelope) error {
 		cancel()
-		return errRefused // as one that was told so may say
+		return errRefused // a cancelled validator may return any error
 	}}})
 	err := n.Receive(ctx, n.recovered(0))
 	if !errors.Is(err, context.Canceled) || errors.Is(err, ErrRejected) || errors.Is(err, ErrNotJoined) {
 		t.Errorf("receive: %v, want the context's error and no refusal", err)
 	}
-	n.settle()
-	expectCauses(t, n.on(topicA), map[Cause]uint64{DropLeft: 1})
+	n.closeAndCheck()
+	expectCauses(t, n.stats(topicA), map[Cause]uint64{DropLeft: 1})
 }
 
-// TestReceiveCounts: of an Envelope that was decoded and hashed nothing is done
-// again, but for what Path says: at PathBaseline each consumer hashes for itself.
+// Receive does not decode or hash an Envelope again, except that on PathBaseline each consumer computes its own hash.
 func TestReceiveCounts(t *testing.T) {
 	if !counters.Enabled {
 		t.Skip("this build does not count")
@@ -128,7 +126,7 @@ func TestReceiveCounts(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			counts := counters.New()
-			opts, store := withShelf(Options{Path: path, Counts: counts, Stages: []Stage{storesync}})
+			opts, store := withMemStore(Options{Path: path, Counts: counts, Stages: []Stage{askHash}})
 			n := start(t, opts)
 			store.relay = n.Relay
 			env := n.recovered(0)
@@ -136,7 +134,7 @@ func TestReceiveCounts(t *testing.T) {
 			if err := n.Receive(t.Context(), env); err != nil {
 				t.Fatal(err)
 			}
-			n.settle()
+			n.closeAndCheck()
 			want := uint64(0)
 			if path == PathBaseline {
 				want = 2 // the store, and the stage

@@ -25,8 +25,7 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
-// TestKeptMessagesOutlastLaterOnes: a stage may keep its Envelopes, while the publisher reuses its message and
-// the streams reuse their buffers.
+// A stage may keep its Envelopes, while the publisher reuses its message and the streams reuse their buffers.
 func TestKeptMessagesOutlastLaterOnes(t *testing.T) {
 	const messages, size = 8, 1000
 	for _, path := range paths {
@@ -47,7 +46,7 @@ func TestKeptMessagesOutlastLaterOnes(t *testing.T) {
 				for range 2 * messages {
 					env := <-kept
 					hash, err := env.Hash(siteAsk)
-					if err := errors.Join(err, compare(message.Blake3, env)); err != nil {
+					if err := errors.Join(err, checkUnmodified(message.Blake3, env)); err != nil {
 						t.Fatal(err)
 					}
 					if env.Topic() != topicA || !bytes.Equal(env.Bytes(), want[hash]) {
@@ -59,7 +58,7 @@ func TestKeptMessagesOutlastLaterOnes(t *testing.T) {
 	}
 }
 
-// TestPublishBytesSendsNoSpareCapacity: what lies behind the message in the caller's buffer stays private.
+// The bytes after the message in the caller's buffer may be private, and must not be sent.
 func TestPublishBytesSendsNoSpareCapacity(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -81,8 +80,8 @@ func TestPublishBytesSendsNoSpareCapacity(t *testing.T) {
 	}
 }
 
-// TestJoinKeepsItsOwnValidators: the caller may reuse the slice that it has passed to Join, and spare capacity
-// in Options.Validators does not make two topics share theirs.
+// The caller may reuse the slice that it has passed to Join. Spare capacity in Options.Validators does not make two
+// topics share their validators.
 func TestJoinKeepsItsOwnValidators(t *testing.T) {
 	accept := func(context.Context, *message.Envelope) error { return nil }
 	reject := func(context.Context, *message.Envelope) error { return errRefused }
@@ -106,22 +105,22 @@ func TestJoinKeepsItsOwnValidators(t *testing.T) {
 	}
 }
 
-// TestCheckSharingLeavesTheCallersOptions: the same Options may serve a second relay.
+// New must not modify the caller's Options, which may be used for a second relay.
 func TestCheckSharingLeavesTheCallersOptions(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		o := Options{CheckSharing: true, Stages: []Stage{storesync}}
+		o := Options{CheckSharing: true, Stages: []Stage{askHash}}
 		if _, err := New(p2ptest.Host(t), o); err != nil {
 			t.Fatal(err)
 		}
-		if reflect.ValueOf(o.Stages[0]).Pointer() != reflect.ValueOf(storesync).Pointer() {
+		if reflect.ValueOf(o.Stages[0]).Pointer() != reflect.ValueOf(askHash).Pointer() {
 			t.Error("New has replaced a stage in the caller's slice")
 		}
 	})
 }
 
-// TestSubscriptionFilterLeavesItsInput: the slice is part of gossipsub's RPC.
+// The filter must not modify its input, which is part of gossipsub's RPC.
 func TestSubscriptionFilterLeavesItsInput(t *testing.T) {
-	subs := announcement(true, strings.Repeat("x", maxTopicLength+1), topicA)
+	subs := subOpts(true, strings.Repeat("x", maxTopicLength+1), topicA)
 	want := slices.Clone(subs)
 	within, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).
 		FilterIncomingSubscriptions("peer", subs)
@@ -133,7 +132,7 @@ func TestSubscriptionFilterLeavesItsInput(t *testing.T) {
 	}
 }
 
-// TestOriginalOutlastsItsField: a later copy is recognised after the stream has reused the buffer of the first.
+// A later copy is recognised after the stream has reused the buffer of the first.
 func TestOriginalOutlastsItsField(t *testing.T) {
 	s := standInsOnA()
 	var found []*original
@@ -148,15 +147,15 @@ func TestOriginalOutlastsItsField(t *testing.T) {
 	}
 }
 
-// TestStandInKeepsALeadingLabel: a stand-in is written over its message. With some lengths of the topic its header is
-// longer than the message's, and reaches a label that comes first.
+// standIns.replace writes a stand-in over the encoded message. For some topic lengths the stand-in's header is longer
+// than the message's, and overwrites a label in the first field. The label must survive.
 func TestStandInKeepsALeadingLabel(t *testing.T) {
 	for length := 1; length < 128; length++ {
 		want := &pubsubpb.Message{Seqno: []byte("a label!"), Topic: new(strings.Repeat("t", length)), Data: []byte("data")}
 		s := newStandIns(func([]byte) (string, bool) { return want.GetTopic(), true })
 		rpc := bytesField(peerio.PublishField, bytesField(peerio.LabelField, want.Seqno),
 			bytesField(peerio.TopicField, []byte(want.GetTopic())), bytesField(peerio.DataField, want.Data))
-		rpcs, err := split(framed(rpc), len(rpc), s.replaceAll)
+		rpcs, err := readRPCs(framed(rpc), len(rpc), s.replaceAll)
 		if len(rpcs) != 1 || !errors.Is(err, io.EOF) {
 			t.Fatalf("topic of %d bytes: %d RPCs, %v", length, len(rpcs), err)
 		}
@@ -167,24 +166,24 @@ func TestStandInKeepsALeadingLabel(t *testing.T) {
 	}
 }
 
-// TestWithheldCopyKeepsItsLabel: a message waits in gossipsub's cache while those of other publishers pass.
+// A withheld message keeps its tree's label while it waits in gossipsub's cache and messages with other labels pass.
 func TestWithheldCopyKeepsItsLabel(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		_, parent, other, request := withholding(t)
-		other.heard("have")
+		_, parent, other, request := startWithholding(t)
+		other.expectRPCs("have")
 		parent.sendLabelled(encode(t, sample(2, 100)), firstLabel+1)
-		other.heard("message label 2")
+		other.expectRPCs("message label 2")
 		other.control(request)
-		other.heard("message label 1")
+		other.expectRPCs("message label 1")
 	})
 }
 
-// TestAnnouncementsGoAlongToOnePeer: gossipsub has one RPC for all recipients of a message, so the announcements
-// for one of them need a copy of it.
+// gossipsub shares one RPC among all recipients of a message. So forest.send must copy the RPC before it adds the
+// IHAVEs for one peer.
 func TestAnnouncementsGoAlongToOnePeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n, parent, other, _ := withholding(t)
-		time.Sleep(trees.MaxRepair / 10) // a quiet node announces early, and then not for a while
+		n, parent, other, _ := startWithholding(t)
+		time.Sleep(trees.MaxRepair / 10) // an idle node sends its first IHAVE early, and delays the next
 		parent.sendLabelled(encode(t, sample(2, 100)), firstLabel)
 		time.Sleep(trees.MaxRepair / 4)
 		shared := &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: new(topicA), Data: encode(t, sample(3, 100))}}}
@@ -192,7 +191,7 @@ func TestAnnouncementsGoAlongToOnePeer(t *testing.T) {
 		if shared.Control != nil {
 			t.Errorf("the other recipients get %v", shared.Control)
 		}
-		time.Sleep(hop)
+		time.Sleep(hopDelay)
 		if len(other.rpcs) != 3 {
 			t.Errorf("%d RPCs, want the early announcement, the copy and the announcement that goes along", len(other.rpcs))
 		}
@@ -209,8 +208,8 @@ func TestGossipIDOutlastsTheNext(t *testing.T) {
 	}
 }
 
-// TestPreemptedGossipIDIsUnchanged: a pooled hasher belongs to one call until that returns. On one processor, a
-// goroutine that preempts the call takes whatever the call has left in the pool.
+// GossipID must not return its hasher to the pool while still using it. With one processor, a goroutine that preempts
+// the call would take that hasher and corrupt the id.
 func TestPreemptedGossipIDIsUnchanged(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	long := bytesField(99, make([]byte, 1<<20))

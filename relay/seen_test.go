@@ -9,16 +9,15 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// TestSeen: libp2p/go-libp2p-pubsub#502. One message comes again and again from
-// another peer. It is handled once for as long as copies come within SeenTTL,
-// and when it was forgotten, which takes a sweep of gossipsub's cache, the store
-// knows it.
+// A repeated message is handled once, as long as its copies arrive within SeenTTL of each other
+// (libp2p/go-libp2p-pubsub#502). After gossipsub has swept the expired id from its cache, the store detects the
+// duplicate.
 func TestSeen(t *testing.T) {
 	p2ptest.Simulate(t, testSeen)
 }
 
 func testSeen(t *testing.T) {
-	opts, store := withShelf(Options{SeenTTL: time.Second, AllowNoPeers: true})
+	opts, store := withMemStore(Options{SeenTTL: time.Second, AllowNoPeers: true})
 	n := start(t, opts)
 	w := dial(t, n)
 	store.relay = n.Relay
@@ -30,14 +29,14 @@ func testSeen(t *testing.T) {
 		}
 		synctest.Wait()
 	}
-	const copies = 400 // for 200 seconds: over three sweeps
+	const copies = 400 // 200 seconds, in which the cache is swept three times
 	send(copies)
-	if s := n.on(topicA); s.Received != copies || s.Duplicates != copies-1 || s.Delivered != 1 || s.Known != 0 {
+	if s := n.stats(topicA); s.Received != copies || s.Duplicates != copies-1 || s.Delivered != 1 || s.Known != 0 {
 		t.Errorf("%d copies within SeenTTL of each other: %+v", copies, s)
 	}
 	time.Sleep(2 * time.Minute) // SeenTTL and a sweep
 	send(2)
-	if s := n.on(topicA); s.Duplicates != copies || s.Delivered != 1 || s.Known != 1 || n.passed.load() != 1 {
+	if s := n.stats(topicA); s.Duplicates != copies || s.Delivered != 1 || s.Known != 1 || n.passed.load() != 1 {
 		t.Errorf("two copies after it was forgotten: %+v", s)
 	}
 	if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrDuplicate) {
@@ -46,8 +45,8 @@ func testSeen(t *testing.T) {
 	time.Sleep(2 * time.Minute)
 	n.publish(topicA, sample(0, 8))
 	synctest.Wait()
-	if s := n.on(topicA); s.Published != 1 || s.Known != 2 || len(store.stored) != 1 {
+	if s := n.stats(topicA); s.Published != 1 || s.Known != 2 || len(store.stored) != 1 {
 		t.Errorf("published after it was forgotten: %+v", s)
 	}
-	n.settle()
+	n.closeAndCheck()
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// scored returns a wire to n whose host speaks gossipsub, so that it has a score.
-func scored(t *testing.T, n *node) *wire {
+// dialScored returns a rawPeer that accepts n's gossipsub stream, so that n keeps a score for it.
+func dialScored(t *testing.T, n *node) *rawPeer {
 	h := p2ptest.Host(t)
 	h.SetStreamHandler(ProtocolWaku, func(stream network.Stream) { _, _ = io.Copy(io.Discard, stream) })
 	w := dialFrom(t, h, n, ProtocolWaku)
@@ -29,14 +29,14 @@ func scored(t *testing.T, n *node) *wire {
 	return w
 }
 
-// tickets returns how many copies have reached gossipsub as stand-ins.
-func (n *node) tickets() uint64 {
+// standInCount returns how many copies were passed on to gossipsub (see standIns), and so were not skipped.
+func (n *node) standInCount() uint64 {
 	n.standIns.mu.Lock()
 	defer n.standIns.mu.Unlock()
 	return n.standIns.issued
 }
 
-func (n *node) scoreOf(w *wire) float64 {
+func (n *node) scoreOf(w *rawPeer) float64 {
 	n.t.Helper()
 	score, ok := n.Score(w.host.ID())
 	if !ok {
@@ -47,15 +47,15 @@ func (n *node) scoreOf(w *wire) float64 {
 
 var zerocopyOnWaku = Options{Network: NetworkWaku, Path: PathZerocopy}
 
-// TestSkippedCopies: copies of a delivered message do not reach gossipsub, and still count for the
-// statistics, the observers and the peer's rate.
+// Copies of a delivered message do not reach gossipsub, and still count for the statistics, the observers and the
+// peer's rate.
 func TestSkippedCopies(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const copies = 100
 		o, last := zerocopyOnWaku, new(atomic.Pointer[Observation])
 		o.PeerRate, o.Observers = copies, []Observer{func(o Observation) { last.Store(&o) }}
 		n := start(t, o)
-		first, repeater, data := scored(t, n), scored(t, n), encode(t, sample(0, 8))
+		first, repeater, data := dialScored(t, n), dialScored(t, n), encode(t, sample(0, 8))
 		first.send(topicA, data)
 		synctest.Wait()
 		began := time.Now()
@@ -66,8 +66,8 @@ func TestSkippedCopies(t *testing.T) {
 		if took := time.Since(began); took < 700*time.Millisecond {
 			t.Errorf("a second's copies were read in %v, with a budget for a quarter of them", took)
 		}
-		if got := n.on(topicA); n.tickets() != 1 || got.Duplicates != copies || got.ReceivedBytes != uint64((1+copies)*len(data)) {
-			t.Errorf("%d copies reached gossipsub, want 1: %+v", n.tickets(), got)
+		if got := n.stats(topicA); n.standInCount() != 1 || got.Duplicates != copies || got.ReceivedBytes != uint64((1+copies)*len(data)) {
+			t.Errorf("%d copies reached gossipsub, want 1: %+v", n.standInCount(), got)
 		}
 		if want := (Observation{Event: Received, Topic: topicA, Peer: repeater.host.ID(), Size: len(data)}); *last.Load() != want {
 			t.Errorf("observed %+v, want %+v", *last.Load(), want)
@@ -75,14 +75,13 @@ func TestSkippedCopies(t *testing.T) {
 	})
 }
 
-// TestRepeatedInvalid: every copy of an invalid message lowers its sender's score, also one that
-// arrives while the first is being validated.
+// Every copy of an invalid message lowers its sender's score, also one that arrives while the first is being validated.
 func TestRepeatedInvalid(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		o, g := zerocopyOnWaku, newGate(t)
 		o.Validators = []Validator{g.pass, refuse(errRefused, new(atomic.Int64))}
 		n := start(t, o)
-		first, early, late, data := scored(t, n), scored(t, n), scored(t, n), encode(t, sample(0, 2000))
+		first, early, late, data := dialScored(t, n), dialScored(t, n), dialScored(t, n), encode(t, sample(0, 2000))
 		first.send(topicA, data)
 		synctest.Wait()
 		early.send(topicA, data)
@@ -91,7 +90,7 @@ func TestRepeatedInvalid(t *testing.T) {
 		synctest.Wait()
 		late.send(topicA, data, data, data)
 		time.Sleep(2 * scoreReportInterval)
-		for w, copies := range map[*wire]float64{first: 1, early: 1, late: 3} {
+		for w, copies := range map[*rawPeer]float64{first: 1, early: 1, late: 3} {
 			if got, want := n.scoreOf(w), wakuTopicScore().InvalidMessageDeliveriesWeight*copies*copies; got < want || got > want+1 {
 				t.Errorf("score %v for %v copies, want %v", got, copies, want)
 			}
@@ -99,15 +98,15 @@ func TestRepeatedInvalid(t *testing.T) {
 	})
 }
 
-// TestSkippedAnswer: a peer keeps its promise although its answer to an IWANT is skipped.
+// A peer is not penalised for an unanswered IWANT when skipCopy has discarded its answer as a duplicate.
 func TestSkippedAnswer(t *testing.T) {
 	if p := wakuTopicScore(); p.MeshMessageDeliveriesWeight != 0 || p.MeshFailurePenaltyWeight != 0 {
 		t.Error("the score asks for deliveries in the mesh, and skipCopy hides them from it")
 	}
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, name := start(t, zerocopyOnWaku), topicA
-		quick, honest, liar, all := scored(t, n), scored(t, n), scored(t, n), samples(t, 0, 2, 2000)
-		for i, w := range []*wire{honest, liar} {
+		quick, honest, liar, all := dialScored(t, n), dialScored(t, n), dialScored(t, n), samples(t, 0, 2, 2000)
+		for i, w := range []*rawPeer{honest, liar} {
 			have := &pubsubpb.ControlIHave{TopicID: &name, MessageIDs: []string{NetworkWaku.GossipID(name, all[i])}}
 			w.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{have}}})
 		}
@@ -116,8 +115,8 @@ func TestSkippedAnswer(t *testing.T) {
 		synctest.Wait()
 		honest.send(name, all[0])
 		time.Sleep(wakuMeshParams(n.opts).IWantFollowupTime + 5*time.Second)
-		if n.tickets() != 1 || n.scoreOf(honest) < 0 || n.scoreOf(liar) >= 0 {
-			t.Errorf("%d copies reached gossipsub; scores %v for a promise kept and %v for one broken", n.tickets(), n.scoreOf(honest), n.scoreOf(liar))
+		if n.standInCount() != 1 || n.scoreOf(honest) < 0 || n.scoreOf(liar) >= 0 {
+			t.Errorf("%d copies reached gossipsub; scores %v for a promise kept and %v for one broken", n.standInCount(), n.scoreOf(honest), n.scoreOf(liar))
 		}
 	})
 }
@@ -152,8 +151,8 @@ func startPlain(t *testing.T) *plainNode {
 	return p
 }
 
-// TestMixedMesh: among Relays and plain gossipsub nodes, all with scoring, every node gets every
-// message once and no node thinks ill of another.
+// In a mesh of Relays and plain gossipsub nodes, all with scoring, every node gets every message once, and no score is
+// negative.
 func TestMixedMesh(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const each, rounds = 5, 4
@@ -184,8 +183,8 @@ func TestMixedMesh(t *testing.T) {
 		var skipped uint64
 		for i, n := range ours {
 			const messages = 2 * each * rounds
-			got := n.on(topicA)
-			if skipped += got.Received - n.tickets(); got.Delivered != messages || theirs[i].received.Load() != messages {
+			got := n.stats(topicA)
+			if skipped += got.Received - n.standInCount(); got.Delivered != messages || theirs[i].received.Load() != messages {
 				t.Errorf("of %d messages a plain node has %d, and a Relay: %+v", messages, theirs[i].received.Load(), got)
 			}
 			for _, scores := range []map[peer.ID]float64{*n.scores.latest.Load(), *theirs[i].scores.Load()} {

@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// takes returns a stage that needs d for each message, and obeys its context.
-func takes(d time.Duration) Stage {
+// sleepStage returns a stage that sleeps for d, or until its context ends.
+func sleepStage(d time.Duration) Stage {
 	return func(ctx context.Context, _ *message.Envelope) error { return pause(ctx, d, nil) }
 }
 
@@ -23,8 +23,8 @@ func hangs(ctx context.Context, _ *message.Envelope) error {
 	return ctx.Err()
 }
 
-// startBehindStore starts a relay whose store works like an archive: it has a bounded queue, and calls Stored on
-// a goroutine of its own. stop ends both.
+// startBehindStore starts a relay whose store works like an archive: it has a bounded queue, and calls Stored on a
+// goroutine of its own. stop ends the relay and the store.
 func startBehindStore(t *testing.T, o Options, queued int, delay time.Duration) (n *node, stop func()) {
 	queue := make(chan *message.Envelope, queued)
 	o.Store = func(ctx context.Context, env *message.Envelope) error {
@@ -54,7 +54,7 @@ func startBehindStore(t *testing.T, o Options, queued int, delay time.Duration) 
 
 func (n *node) expectDelivered(want uint64) {
 	n.t.Helper()
-	if s := n.on(topicA); s.Delivered != want {
+	if s := n.stats(topicA); s.Delivered != want {
 		n.t.Errorf("delivered %d of %d: %+v", s.Delivered, want, s)
 	}
 }
@@ -93,7 +93,8 @@ func TestStageRepliesBehindStore(t *testing.T) {
 	}
 }
 
-// The context of a stage behind a store reaches calls that hold up no handler. They must wait for room.
+// A stage that runs after a store publishes to another relay, with the stage's context. That relay's handler is not
+// waiting for the stage, so the calls must wait for room in its queue instead of overfilling it.
 func TestStageBehindStoreBridges(t *testing.T) {
 	const messages, queue = 100, 16
 	for name, c := range map[string]struct{ ownGoroutine, submit bool }{
@@ -104,7 +105,7 @@ func TestStageBehindStoreBridges(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				// The burst takes longer than deadlockTimeout, although the handler makes progress.
-				to := start(t, Options{AllowNoPeers: true, Subscription: queue, Stages: []Stage{takes(30 * time.Millisecond)}})
+				to := start(t, Options{AllowNoPeers: true, Subscription: queue, Stages: []Stage{sleepStage(30 * time.Millisecond)}})
 				send := func(ctx context.Context, env *message.Envelope) {
 					if c.submit {
 						_, _ = to.Submit(ctx, to.Wrap(topicA, env.Bytes())) // ErrNoPeers, but it is delivered
@@ -129,7 +130,8 @@ func TestStageBehindStoreBridges(t *testing.T) {
 	}
 }
 
-// The handler waits for the stage, which must find that out once, and not use up its own timeout on it.
+// The handler waits for a stage whose Publish waits for the handler. Publish must detect that deadlock before its
+// context times out, and must not wait again for each later reply.
 func TestStageBehindStoreRepliesWithTimeout(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const asks, askSize, timeout = 200, 8, 500 * time.Millisecond
@@ -163,7 +165,7 @@ func TestStageThatHangsIsCancelled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				var n *node
-				o := Options{AllowNoPeers: true, Stages: []Stage{takes(time.Minute)}}
+				o := Options{AllowNoPeers: true, Stages: []Stage{sleepStage(time.Minute)}}
 				if store {
 					o.Store = func(ctx context.Context, env *message.Envelope) error {
 						n.Stored(ctx, env, nil)
@@ -178,7 +180,7 @@ func TestStageThatHangsIsCancelled(t *testing.T) {
 				n.expectDelivered(1) // Leave has waited
 				n.publish(topicA, sample(1, 8))
 				began := time.Now()
-				n.settle()
+				n.closeAndCheck()
 				if took := time.Since(began); took != hungStageTimeout {
 					t.Errorf("Close took %v, want %v", took, hungStageTimeout)
 				}
@@ -189,9 +191,9 @@ func TestStageThatHangsIsCancelled(t *testing.T) {
 
 func TestStageThatIsSlowFinishes(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n := start(t, Options{AllowNoPeers: true, Stages: []Stage{takes(4 * time.Second)}})
+		n := start(t, Options{AllowNoPeers: true, Stages: []Stage{sleepStage(4 * time.Second)}})
 		n.burst(0, 10, 8)
-		n.settle()
+		n.closeAndCheck()
 		n.expectDelivered(10)
 	})
 }
@@ -245,7 +247,7 @@ func TestStageWritesToOwnMessage(t *testing.T) {
 		}
 		n := start(t, Options{Path: PathZerocopy, AllowNoPeers: true, CheckSharing: true, Stages: []Stage{write}})
 		n.publish(topicA, sample(0, 8))
-		n.settle()
+		n.closeAndCheck()
 		if err := n.SharingError(); !errors.Is(err, ErrModified) {
 			t.Errorf("got %v, want ErrModified", err)
 		}

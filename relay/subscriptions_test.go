@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-func announcement(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpts) {
+func subOpts(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpts) {
 	for _, t := range topics {
 		subs = append(subs, &pubsubpb.RPC_SubOpts{Subscribe: &subscribe, Topicid: &t})
 	}
@@ -35,30 +35,30 @@ func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
 	for i := range 10 * maxPeerTopics {
 		many = append(many, fmt.Sprint("t", i))
 	}
-	if n := pass("greedy", announcement(true, many...)); n != maxPeerTopics {
+	if n := pass("greedy", subOpts(true, many...)); n != maxPeerTopics {
 		t.Errorf("%d topics passed, want %d", n, maxPeerTopics)
 	}
-	if n := pass("greedy", announcement(true, "t0", "one more")); n != 1 {
+	if n := pass("greedy", subOpts(true, "t0", "one more")); n != 1 {
 		t.Errorf("%d passed of one known and one too many, want the known one", n)
 	}
-	if n := pass("greedy", announcement(false, "t0", "never joined")); n != 2 {
+	if n := pass("greedy", subOpts(false, "t0", "never joined")); n != 2 {
 		t.Errorf("%d of 2 leaves passed", n)
 	}
-	if n := pass("greedy", announcement(true, "one more", "two more")); n != 1 {
+	if n := pass("greedy", subOpts(true, "one more", "two more")); n != 1 {
 		t.Errorf("%d passed after one leave, want 1", n)
 	}
-	if n := pass("modest", announcement(true, "t0", strings.Repeat("x", maxTopicLength+1))); n != 1 {
+	if n := pass("modest", subOpts(true, "t0", strings.Repeat("x", maxTopicLength+1))); n != 1 {
 		t.Errorf("%d of a short and an overlong topic passed, want 1", n)
 	}
 	for i := range 3 * maxTrackedPeers {
-		pass(peer.ID(fmt.Sprint(i)), announcement(true, "t"))
+		pass(peer.ID(fmt.Sprint(i)), subOpts(true, "t"))
 	}
 	if n := a.topics.Len(); n != maxTrackedPeers {
 		t.Errorf("%d peers are remembered, want %d", n, maxTrackedPeers)
 	}
 }
 
-// Peers that come, announce all the topics they may, and go leave little behind.
+// The filter keeps little memory for a peer, even one that has subscribed to the maximum number of long topics.
 func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 	heap := func() uint64 {
 		var m runtime.MemStats
@@ -74,7 +74,7 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		for i := range maxPeerTopics {
 			long = append(long, fmt.Sprintf("%d %0*d", p, maxTopicLength-10, i))
 		}
-		if _, err := a.FilterIncomingSubscriptions(peer.ID(fmt.Sprint(p)), announcement(true, long...)); err != nil {
+		if _, err := a.FilterIncomingSubscriptions(peer.ID(fmt.Sprint(p)), subOpts(true, long...)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,13 +91,13 @@ func numberedTopics(n int) (topics []string) {
 	return topics
 }
 
-// TestTopicsCountForOneStream: a topic beyond the limit is logged, and is heard after the peer's restart.
+// A subscription beyond the limit is ignored and logged. The count starts again on the peer's next stream.
 func TestTopicsCountForOneStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		log := make(p2ptest.Log, 10)
 		n := start(t, Options{Logger: slog.New(log)})
 		l := listen(t, n)
-		l.write(&pubsubpb.RPC{Subscriptions: announcement(true, append(numberedTopics(maxPeerTopics), topicA)...)})
+		l.write(&pubsubpb.RPC{Subscriptions: subOpts(true, append(numberedTopics(maxPeerTopics), topicA)...)})
 		log.Await(t, "topic of a peer ignored")
 		if peers := n.Peers(topicA); len(peers) > 0 {
 			t.Fatalf("a topic beyond the limit has the subscribers %v", peers)
@@ -107,7 +107,7 @@ func TestTopicsCountForOneStream(t *testing.T) {
 	})
 }
 
-// TestTopicsThatPeersIgnore: they are joined, with a warning.
+// A node joins topics that are too long or too many for its peers, but logs a warning.
 func TestTopicsThatPeersIgnore(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		longest := strings.Repeat("x", maxTopicLength)
@@ -116,7 +116,7 @@ func TestTopicsThatPeersIgnore(t *testing.T) {
 			{longest + "x"},
 			append(numberedTopics(maxPeerTopics+1), longest+"x"),
 		} {
-			warned := logged{"peers ignore", new(count)}
+			warned := logCounter{"peers ignore", new(count)}
 			if start(t, Options{Topics: topics, Logger: slog.New(warned)}); warned.load() != want {
 				t.Errorf("%d topics: %d warnings, want %d", len(topics), warned.load(), want)
 			}

@@ -27,10 +27,10 @@ func star(t *testing.T, size int) (hub *node, leaves []*node) {
 	return hub, leaves
 }
 
-// TestHub: leaves that know only the hub get all that one of them publishes, although they are
-// twice as many as gossipsub's default mesh holds.
+// Leaves whose only peer is the hub get every message, even with twice as many leaves as gossipsub's default mesh
+// holds.
 func TestHub(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 300
 		_, leaves := star(t, 24)
@@ -39,9 +39,9 @@ func TestHub(t *testing.T) {
 	})
 }
 
-// TestOutsideMesh: every peer outside the mesh hears of every message, however many they are.
+// Every subscriber outside the mesh gets an IHAVE of a message, however many such subscribers there are.
 func TestOutsideMesh(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const peers = 24
 		n, name := start(t, Options{}), topicA
@@ -61,28 +61,28 @@ func TestOutsideMesh(t *testing.T) {
 	})
 }
 
-// TestBurstOutsideMesh: a burst crosses a link that is in no mesh, as between two clusters.
+// A burst crosses a link that is in no mesh, as between two clusters.
 func TestBurstOutsideMesh(t *testing.T) {
-	heavy(t)
+	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
 		connect(t, b, a)
 		connect(t, b, c)
-		if err := c.Leave(topicA); err != nil { // the two refuse each other for 10 s
+		if err := c.Leave(topicA); err != nil { // b and c refuse each other's GRAFTs for 10 s
 			t.Fatal(err)
 		}
 		if err := c.Join(topicA); err != nil {
 			t.Fatal(err)
 		}
-		p2ptest.Poll(t, "the PRUNE", func() bool { return b.on(topicA).Mesh == 1 })
+		p2ptest.Poll(t, "the PRUNE", func() bool { return b.stats(topicA).Mesh == 1 })
 		b.awaitPeers(2)
 		a.burst(0, burstSize, 100)
 		expectAll(t, burstSize, a, b, c)
 	})
 }
 
-// TestCatchUp: a peer that enters the mesh hears of the messages since it has connected, which
-// it got neither from the mesh nor by a heartbeat, and of no earlier ones.
+// A peer that enters the mesh gets an IHAVE of the messages that it has missed since it connected, but not of earlier
+// ones.
 func TestCatchUp(t *testing.T) {
 	n := start(t, Options{})
 	source, earlier, later := dial(t, n), encode(t, sample(0, 8)), encode(t, sample(1, 8))
@@ -97,7 +97,8 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
-// TestCatchUpReach: only a Waku network limits announcements by the clock. Elsewhere traffic displaces them.
+// In a Waku network, a new mesh peer's IHAVE covers a fixed time. In other networks pauses in the traffic barely count,
+// so an old message is announced until newer ones displace it.
 func TestCatchUpReach(t *testing.T) {
 	steady := make([]time.Duration, 100) // a message every second
 	for i := range steady {

@@ -12,8 +12,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// TestValidateTuning: what would let gossipsub fail at its start, or make it send
-// more than it receives, is refused before.
+// Validate refuses options with which gossipsub would fail to start, or send IDONTWANTs larger than the message.
 func TestValidateTuning(t *testing.T) {
 	err := Options{
 		ValidateWorkers: -1, IDontWantThreshold: minIDontWantThreshold() - 1,
@@ -31,7 +30,7 @@ func TestValidateTuning(t *testing.T) {
 	}
 }
 
-// TestGossipIDFitsThreshold: an id that grows makes telling a mesh of it dearer.
+// If the gossip id gets longer, so do the IDONTWANTs to a full mesh, and minIDontWantThreshold must grow too.
 func TestGossipIDFitsThreshold(t *testing.T) {
 	if id := GossipID(topicA, encode(t, sample(0, 100))); len(id)*pubsub.GossipSubDhi > minIDontWantThreshold() {
 		t.Errorf("a full mesh is told %d bytes, the least threshold is %d",
@@ -39,12 +38,12 @@ func TestGossipIDFitsThreshold(t *testing.T) {
 	}
 }
 
-// TestIDontWantThreshold: peers are told of messages from the threshold on.
+// A node sends IDONTWANT only for messages of at least IDontWantThreshold bytes.
 func TestIDontWantThreshold(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		threshold int
-		told      int
+		unwanted  int
 	}{
 		{"default", 0, 1}, {"lower", 1024, 2}, {"off", IDontWantOff, 0},
 	} {
@@ -53,23 +52,22 @@ func TestIDontWantThreshold(t *testing.T) {
 				n, b := start(t, Options{IDontWantThreshold: tt.threshold}), newBare(t, pubsub.GossipSubID_v12)
 				p2ptest.Connect(t, b.host, n.host)
 				n.waitMesh(topicA, 1)
-				for i, size := range []int{100, 2_000, 100_000, 100} { // the last comes after all that is told
+				for i, size := range []int{100, 2_000, 100_000, 100} { // the last message arrives after all IDONTWANTs
 					n.publish(topicA, sample(i, size))
 					if _, err := b.sub.Next(p2ptest.Deadline(t)); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if told := b.grafted.told.load(); told != tt.told {
-					t.Errorf("told of %d messages, want %d", told, tt.told)
+				if unwanted := b.tracer.unwanted.load(); unwanted != tt.unwanted {
+					t.Errorf("told of %d messages, want %d", unwanted, tt.unwanted)
 				}
 			})
 		})
 	}
 }
 
-// TestValidateInline: a validator that takes its time holds the only worker, and
-// what comes after the one message that waits is dropped; a validator with a
-// goroutine of its own, as it has by itself, holds nobody.
+// A slow inline validator blocks the only worker, so the second message fills the queue and the third is dropped. By
+// default a validator runs in a goroutine of its own, and nothing is dropped.
 func TestValidateInline(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		for mode, inline := range map[Inline]bool{InlineAlways: true, InlineAuto: false, InlineNever: false} {
@@ -90,19 +88,18 @@ func TestValidateInline(t *testing.T) {
 			if inline {
 				want = 1
 			}
-			n.sync(t) // the last is in the queue, or was dropped
+			n.syncEventLoop(t) // the last message has been queued or dropped
 			g.open()
-			n.drained(t, topicA)
-			n.settle()
-			if s := n.on(topicA); s.Causes[DropQueue] != want || s.Delivered != 3-want {
+			n.awaitValidation(t, topicA)
+			n.closeAndCheck()
+			if s := n.stats(topicA); s.Causes[DropQueue] != want || s.Delivered != 3-want {
 				t.Errorf("inline %v: want %d dropped of 3: %+v", mode, want, s)
 			}
 		}
 	})
 }
 
-// TestInlineAuto: only a topic without validators, of the options or of Join,
-// decodes in the queue's own goroutines.
+// With InlineAuto, a topic validates inline only if neither Options nor Join has given it a validator.
 func TestInlineAuto(t *testing.T) {
 	pass := func(context.Context, *message.Envelope) error { return nil }
 	for name, tt := range map[string]struct {
@@ -126,10 +123,10 @@ func TestInlineAuto(t *testing.T) {
 	}
 }
 
-// RecvRPC counts the messages that a peer is told not to send.
-func (g *grafts) RecvRPC(rpc *pubsub.RPC) {
+// RecvRPC counts the ids in IDONTWANTs.
+func (g *controlTracer) RecvRPC(rpc *pubsub.RPC) {
 	for range dontWanted(rpc.GetControl()) {
-		g.told.add()
+		g.unwanted.add()
 	}
 }
 

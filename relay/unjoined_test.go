@@ -8,11 +8,11 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// Submit on a topic that is not joined refuses what no link can carry, and its losses are counted.
+// On a topic that is not joined, Submit returns ErrBusy when no link has room, and lost copies are counted.
 func TestSubmitUnjoinedToStuckPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{Network: NetworkWaku, Topics: []string{topicB}})
-		suspend(t, n)
+		addStuckPeer(t, n)
 		var err error
 		for i := 0; i < 100 && err == nil; i++ {
 			_, err = n.Submit(t.Context(), n.Wrap(topicA, encode(t, sample(i, 100_000))))
@@ -21,7 +21,7 @@ func TestSubmitUnjoinedToStuckPeer(t *testing.T) {
 			t.Errorf("submitting 10 MB ended with %v, want ErrBusy", err)
 		}
 		time.Sleep(longestWait + 2*time.Second)
-		if s := n.on(""); s.SendLost == 0 || s.SendLost > s.Sent {
+		if s := n.stats(""); s.SendLost == 0 || s.SendLost > s.Sent {
 			t.Errorf("want the lost copies counted: %+v", s)
 		}
 	})
