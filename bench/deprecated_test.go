@@ -13,32 +13,32 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// wantCount checks that a series has one valid run, and in an instrumented build the count of msgpath.lock.
-func wantCount(t *testing.T, r verdict.Record, of verdict.Series, metric string) {
+// wantCount checks that series has one valid run and, if this build has counters, that metric matches msgpath.lock.
+func wantCount(t *testing.T, r verdict.Record, series verdict.Series, metric string) {
 	t.Helper()
-	want := locktest.Count(t, of, "", metric)
-	if len(r.RunsOf(of)) != 1 {
-		t.Fatalf("no valid run of %s in %+v", of.Name(), r.Runs)
+	want := locktest.Count(t, series, "", metric)
+	if len(r.RunsOf(series)) != 1 {
+		t.Fatalf("no valid run of %s in %+v", series.Name(), r.Runs)
 	}
-	if got := r.Values(of, metric, verdict.Where{}); counters.Enabled && !slices.Equal(got, []float64{want}) {
-		t.Errorf("%s: %s = %v, want %v", of.Name(), metric, got, want)
+	if got := r.Values(series, metric, verdict.Where{}); counters.Enabled && !slices.Equal(got, []float64{want}) {
+		t.Errorf("%s: %s = %v, want %v", series.Name(), metric, got, want)
 	}
 }
 
-func tinyOptions() Options {
+func minimalOptions() Options {
 	o := DefaultOptions()
 	o.Messages, o.Runs, o.WarmupMicro, o.WarmupMacro = 4, 1, 1, 1
 	return o
 }
 
 func TestDeprecatedRunArms(t *testing.T) {
-	r, err := RunArms(t.Context(), tinyOptions(), []Arm{PathArm(Micro, relay.PathZerocopy), PathArm(Macro, relay.PathEnvelope)})
+	r, err := RunArms(t.Context(), minimalOptions(), []Arm{PathArm(Micro, relay.PathZerocopy), PathArm(Macro, relay.PathEnvelope)})
 	if err != nil || len(r.Runs) != 2 {
 		t.Fatalf("%d runs, %v; want 2", len(r.Runs), err)
 	}
 	wantCount(t, r, verdict.Series{Scenario: Micro, Path: "zerocopy"}, "decodes/msg")
 	wantCount(t, r, verdict.Series{Scenario: Macro, Path: "envelope"}, "decodes/msg")
-	if _, err := RunArms(t.Context(), tinyOptions(), nil); err == nil {
+	if _, err := RunArms(t.Context(), minimalOptions(), nil); err == nil {
 		t.Error("no arms, and no error")
 	}
 }
@@ -53,7 +53,7 @@ func TestDeprecatedPayloadIndex(t *testing.T) {
 }
 
 func TestDeprecatedFields(t *testing.T) {
-	o := tinyOptions()
+	o := minimalOptions()
 	o.Scenarios, o.Paths, o.FilterPeers = []string{Micro}, []string{"zerocopy"}, 1
 	r, err := Run(t.Context(), o)
 	if err != nil {

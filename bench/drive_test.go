@@ -15,29 +15,29 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// shuttle is a target whose application takes some time for each message, one after the
-// other, behind a queue, and delivers what its fault says.
-type shuttle struct {
-	queue      chan int
-	out        chan Delivery
-	publishing func(i int) error
-	takes      func(i int) time.Duration
-	fault      func(i int) []int // numbers to deliver for message i
-	lost       []string
-	most       int // messages in flight
-	ended      chan struct{}
+// stubTarget queues the published messages and handles them one at a time. Message i takes delay(i).
+type stubTarget struct {
+	queue       chan int
+	out         chan Delivery
+	onPublish   func(i int) error
+	delay       func(i int) time.Duration
+	deliveries  func(i int) []int // the message numbers to deliver in place of message i
+	lost        []string
+	maxInFlight int
+	ended       chan struct{}
 }
 
-func newShuttle(room int) *shuttle {
-	s := &shuttle{
-		queue: make(chan int, room), out: make(chan Delivery, 2*room), ended: make(chan struct{}),
-		publishing: func(int) error { return nil }, takes: func(int) time.Duration { return 0 }, fault: func(i int) []int { return []int{i} },
+func newStubTarget(queueLen int) *stubTarget {
+	s := &stubTarget{
+		queue: make(chan int, queueLen), out: make(chan Delivery, 2*queueLen), ended: make(chan struct{}),
+		onPublish: func(int) error { return nil }, delay: func(int) time.Duration { return 0 },
+		deliveries: func(i int) []int { return []int{i} },
 	}
 	go func() {
 		defer close(s.ended)
 		for i := range s.queue {
-			<-time.After(s.takes(i))
-			for _, n := range s.fault(i) {
+			<-time.After(s.delay(i))
+			for _, n := range s.deliveries(i) {
 				s.out <- Delivery{Index: n, At: time.Now(), Committed: time.Now()}
 			}
 		}
@@ -45,52 +45,52 @@ func newShuttle(room int) *shuttle {
 	return s
 }
 
-func (s *shuttle) Publish(_ context.Context, i int) error {
-	err := s.publishing(i)
+func (s *stubTarget) Publish(_ context.Context, i int) error {
+	err := s.onPublish(i)
 	if err == nil {
 		s.queue <- i
-		s.most = max(s.most, len(s.queue)+len(s.out))
+		s.maxInFlight = max(s.maxInFlight, len(s.queue)+len(s.out))
 	}
 	return err
 }
 
-func (s *shuttle) Close() error {
+func (s *stubTarget) Close() error {
 	close(s.queue)
 	<-s.ended
 	return nil
 }
 
-func (s *shuttle) Start(context.Context, []*pb.WakuMessage) error { return nil }
-func (s *shuttle) Delivered() <-chan Delivery                     { return s.out }
-func (s *shuttle) Flush(context.Context) error                    { return nil }
-func (s *shuttle) Nodes(context.Context) ([]Account, error)       { return nil, nil }
-func (s *shuttle) Losses() []string                               { return s.lost }
-func (s *shuttle) Verify(context.Context) (int, error)            { return 0, nil }
+func (s *stubTarget) Start(context.Context, []*pb.WakuMessage) error { return nil }
+func (s *stubTarget) Delivered() <-chan Delivery                     { return s.out }
+func (s *stubTarget) Flush(context.Context) error                    { return nil }
+func (s *stubTarget) Nodes(context.Context) ([]Account, error)       { return nil, nil }
+func (s *stubTarget) Losses() []string                               { return s.lost }
+func (s *stubTarget) Verify(context.Context) (int, error)            { return 0, nil }
 
-// inBubble runs a test with a shuttle and fake time. The kernel's sleep knows none.
-func inBubble(t *testing.T, room int, test func(t *testing.T, s *shuttle)) {
+// withFakeTime runs test with a new stubTarget under synctest. It disables preciseSleep, which ignores fake time.
+func withFakeTime(t *testing.T, queueLen int, test func(t *testing.T, s *stubTarget)) {
 	t.Helper()
-	kernel := preciseSleep
+	saved := preciseSleep
 	preciseSleep = nil
-	defer func() { preciseSleep = kernel }()
-	synctest.Test(t, func(t *testing.T) { // which fails if a goroutine is left
-		s := newShuttle(room)
+	defer func() { preciseSleep = saved }()
+	synctest.Test(t, func(t *testing.T) { // also fails if a goroutine leaks
+		s := newStubTarget(queueLen)
 		defer s.Close()
 		test(t, s)
 	})
 }
 
 func TestDriveDeliversEverythingWithinTheWindow(t *testing.T) {
-	inBubble(t, 20, func(t *testing.T, s *shuttle) {
-		s.takes = func(int) time.Duration { return time.Millisecond }
+	withFakeTime(t, 20, func(t *testing.T, s *stubTarget) {
+		s.delay = func(int) time.Duration { return time.Millisecond }
 		d := newDriver(s, 20, 4)
-		var told []int
-		d.onDelivery = func(n int) { told = append(told, n) }
+		var totals []int
+		d.onDelivery = func(n int) { totals = append(totals, n) }
 		if err := d.drive(t.Context(), 0, 20); err != nil {
 			t.Fatal(err)
 		}
-		if len(told) != 20 || told[19] != 20 || s.most > 4 {
-			t.Errorf("deliveries %v, %d in flight, window 4", told, s.most)
+		if len(totals) != 20 || totals[19] != 20 || s.maxInFlight > 4 {
+			t.Errorf("deliveries %v, %d in flight, window 4", totals, s.maxInFlight)
 		}
 		if d.sentToApp.Count() != 20 || d.sentToCommit.Count() != 20 || d.sentToApp.At(50) < 3*time.Millisecond {
 			t.Errorf("%d and %d times, want 20; median %v, want 4 ms",
@@ -101,9 +101,9 @@ func TestDriveDeliversEverythingWithinTheWindow(t *testing.T) {
 
 func TestDriveRefusesWhatIsNotOnceAndUnaltered(t *testing.T) {
 	for name, c := range map[string]struct {
-		third []int // delivered for message 3
-		lost  []string
-		want  string
+		deliveries []int // the message numbers to deliver in place of message 3
+		lost       []string
+		want       string
 	}{
 		"lost":           {nil, nil, "after 3 deliveries"},
 		"lost, and why":  {nil, []string{"node B: 1 lost, cause store"}, "first missing: 3; node B: 1 lost, cause store"},
@@ -114,11 +114,11 @@ func TestDriveRefusesWhatIsNotOnceAndUnaltered(t *testing.T) {
 		"one of earlier": {[]int{2}, nil, "message 2 was delivered twice"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 8, func(t *testing.T, s *shuttle) {
+			withFakeTime(t, 8, func(t *testing.T, s *stubTarget) {
 				s.lost = c.lost
-				s.fault = func(i int) []int {
+				s.deliveries = func(i int) []int {
 					if i == 3 {
-						return c.third
+						return c.deliveries
 					}
 					return []int{i}
 				}
@@ -131,22 +131,20 @@ func TestDriveRefusesWhatIsNotOnceAndUnaltered(t *testing.T) {
 	}
 }
 
-// stalling takes 100 µs for each message and a second for one.
-func stalling(i int) time.Duration {
+func delayWithStall(i int) time.Duration {
 	if i == 1000 {
 		return time.Second
 	}
 	return 100 * time.Microsecond
 }
 
-// TestStallShows: a receiver that stalls for 1 s at 1000 messages a second shows in the
-// latencies of an open loop, and a closed loop of the same messages hides it (coordinated
-// omission).
+// A receiver's stall of 1 s must show in the latencies of an open loop, which sends at a fixed rate. A closed loop
+// (rate 0) waits for deliveries before it sends more, and so hides the stall (coordinated omission).
 func TestStallShows(t *testing.T) {
 	const messages = 4000
 	for _, rate := range []float64{1000, 0} {
-		inBubble(t, messages, func(t *testing.T, s *shuttle) {
-			s.takes = stalling
+		withFakeTime(t, messages, func(t *testing.T, s *stubTarget) {
+			s.delay = delayWithStall
 			d := newDriver(s, messages, DefaultWindow)
 			d.rate = rate
 			if err := d.drive(t.Context(), 0, messages); err != nil {
@@ -168,12 +166,12 @@ func TestStallShows(t *testing.T) {
 	}
 }
 
-// A publisher that is held up sends late, which the latency from the intended time shows and
-// the latency from the send does not.
+// A blocked Publish delays later sends. The delay must show in dueToApp, which starts at a message's scheduled time,
+// and not in sentToApp, which starts at the actual send.
 func TestBlockedPublishShows(t *testing.T) {
 	const messages = 4000
-	inBubble(t, messages, func(t *testing.T, s *shuttle) {
-		s.publishing = func(i int) error { <-time.After(stalling(i) - 100*time.Microsecond); return nil }
+	withFakeTime(t, messages, func(t *testing.T, s *stubTarget) {
+		s.onPublish = func(i int) error { <-time.After(delayWithStall(i) - 100*time.Microsecond); return nil }
 		d := newDriver(s, messages, 1)
 		d.rate = 1000
 		if err := d.drive(t.Context(), 0, messages); err != nil {
@@ -182,18 +180,18 @@ func TestBlockedPublishShows(t *testing.T) {
 		if d.dueToApp.At(99) < 500*time.Millisecond || d.sentToApp.At(99) >= 500*time.Millisecond {
 			t.Errorf("p99 from the intended time %v, from the send %v", d.dueToApp.At(99), d.sentToApp.At(99))
 		}
-		// Of the messages due within the stall, the last is an interval late at most.
+		// A send is late if it misses its time by over 1 ms (1/rate). The last one due during the stall does not.
 		if d.numLate < 990 || d.numLate > 999 {
 			t.Errorf("%d messages were late, want those of one second but the last", d.numLate)
 		}
 	})
 }
 
-// A rate so low that nothing is in flight for long is no stall.
+// At a low rate, the driver must not mistake the pause between two messages for a stall.
 func TestOpenLoopWaitsForWhatIsNotDue(t *testing.T) {
-	inBubble(t, 3, func(t *testing.T, s *shuttle) {
+	withFakeTime(t, 3, func(t *testing.T, s *stubTarget) {
 		d, start := newDriver(s, 3, 1), time.Now()
-		d.rate = 0.01 // one in 100 s, more than what a run waits for a delivery
+		d.rate = 0.01 // one message every 100 s, which is longer than stallTimeout
 		if err := d.drive(t.Context(), 0, 3); err != nil {
 			t.Fatal(err)
 		}
@@ -206,38 +204,38 @@ func TestOpenLoopWaitsForWhatIsNotDue(t *testing.T) {
 func TestDriveEnds(t *testing.T) {
 	refused := errors.New("refused")
 	for name, c := range map[string]struct {
-		fail func(s *shuttle, cancel func())
+		fail func(s *stubTarget, cancel func())
 		want error
 	}{
-		"publishing fails": {func(s *shuttle, _ func()) {
-			s.publishing = func(i int) error {
+		"publishing fails": {func(s *stubTarget, _ func()) {
+			s.onPublish = func(i int) error {
 				if i == 5 {
 					return refused
 				}
 				return nil
 			}
 		}, refused},
-		"the context ends": {func(s *shuttle, cancel func()) {
-			s.fault = func(i int) []int {
+		"the context ends": {func(s *stubTarget, cancel func()) {
+			s.deliveries = func(i int) []int {
 				if i == 5 {
 					cancel()
 				}
 				return nil
 			}
-			s.publishing = func(i int) error {
+			s.onPublish = func(i int) error {
 				if i == 5 {
 					cancel()
 				}
 				return nil
 			}
 		}, context.Canceled},
-		"a message is lost": {func(s *shuttle, _ func()) {
-			s.fault = func(i int) []int { return []int{i}[:min(1, max(i-5, 5-i))] }
+		"a message is lost": {func(s *stubTarget, _ func()) {
+			s.deliveries = func(i int) []int { return []int{i}[:min(1, max(i-5, 5-i))] }
 		}, nil},
 	} {
 		for _, rate := range []float64{0, 1000} {
 			t.Run(name, func(t *testing.T) {
-				inBubble(t, 20, func(t *testing.T, s *shuttle) {
+				withFakeTime(t, 20, func(t *testing.T, s *stubTarget) {
 					ctx, cancel := context.WithCancel(t.Context())
 					defer cancel()
 					c.fail(s, cancel)
@@ -253,7 +251,7 @@ func TestDriveEnds(t *testing.T) {
 	}
 }
 
-// Whatever sleeps, it sleeps no less than it was told.
+// sleepUntil must not return early, whether it uses a runtime timer or preciseSleep.
 func TestSleepUntil(t *testing.T) {
 	for _, d := range []time.Duration{-time.Second, 0, time.Microsecond, preciseTail - 1, preciseTail + time.Millisecond} {
 		at := time.Now().Add(d)
@@ -266,11 +264,10 @@ func TestSleepUntil(t *testing.T) {
 	}
 }
 
-// TestOpenLoopOfNodes sends to two nodes over loopback, of which the receiver's application
-// stalls once. A busy machine that stops for long itself overflows a queue: there are several
-// attempts.
+// With two real nodes over loopback, a stall of the receiver's application must show in the recorded latencies. The
+// test retries, because a long pause of a busy machine can overflow a queue and invalidate the run.
 func TestOpenLoopOfNodes(t *testing.T) {
-	o := small(Macro)
+	o := smallOptions(Macro)
 	o.Paths, o.Messages, o.Rate, o.Archive, o.Histograms = []string{"zerocopy"}, 600, 1000, "memory", make(map[string][]byte)
 	var r verdict.Record
 	for range 5 {
@@ -292,7 +289,7 @@ func TestOpenLoopOfNodes(t *testing.T) {
 	if late := r.Sample(run, verdict.IntendedTime, 99); !(late >= 0.1) || !(r.Sample(run, verdict.SentCommit, 99.9) >= r.Sample(run, verdict.SentCommit, 50)) {
 		t.Errorf("p99 %v s: a stall of 200 ms does not show: %s", late, run.Unusable)
 	}
-	run.Number = 0 // all runs together
+	run.Number = 0 // selects the samples of all runs combined
 	if longest := r.Sample(run, verdict.IntendedTime, 100); !(longest >= 0.1) {
 		t.Errorf("all runs: longest latency %v s", longest)
 	}
@@ -305,8 +302,8 @@ func TestOpenLoopOfNodes(t *testing.T) {
 	}
 	slices.Sort(names)
 	var want []string
-	for _, of := range []string{"intended-commit", "intended", "sent-commit", "sent"} {
-		want = append(want, "macro-zerocopy-"+of+"-run1.hgrm", "macro-zerocopy-"+of+".hgrm")
+	for _, latency := range []string{"intended-commit", "intended", "sent-commit", "sent"} {
+		want = append(want, "macro-zerocopy-"+latency+"-run1.hgrm", "macro-zerocopy-"+latency+".hgrm")
 	}
 	slices.Sort(want)
 	if !slices.Equal(names, want) {

@@ -7,7 +7,7 @@ import (
 	"github.com/msgpath/msgpath/bench"
 )
 
-// A small session: one run of micro on the path zerocopy.
+// This measures the relay's zerocopy path once, on a single node without a network (the scenario micro).
 func Example() {
 	o := bench.DefaultOptions()
 	o.Scenarios, o.Paths = []string{bench.Micro}, []string{"zerocopy"}

@@ -28,15 +28,15 @@ func TestRunThatCannotFitIsRefused(t *testing.T) {
 	}
 }
 
-// The heap holds the payloads of a whole run only if it is asked to.
+// The heap must hold all payloads of a run only if Options.WholeRuns is set.
 func TestHarnessKeepsNoPayloads(t *testing.T) {
-	if ranAlone(t) {
+	if ranInSubprocess(t) {
 		return
 	}
 	o := DefaultOptions()
 	o.Scenarios, o.Paths, o.Archive, o.Runs, o.Cold, o.WarmupMicro = []string{Micro}, []string{"zerocopy"}, Discard, 1, true, minSliceLen
 	const halfPayload = 65_000 / 2
-	held := func(messages int) float64 {
+	heapBytes := func(messages int) float64 {
 		o.Messages = messages
 		r := mustRun(t, o)
 		if allocated := r.Sample(r.Runs[0], verdict.Allocated, 0); !(allocated < halfPayload) {
@@ -45,15 +45,15 @@ func TestHarnessKeepsNoPayloads(t *testing.T) {
 		return r.Sample(r.Runs[0], verdict.HeapBytes, 0) + r.Sample(r.Runs[0], verdict.LiveHeap, 0)
 	}
 	for _, o.WholeRuns = range []bool{false, true} {
-		if each := (held(600) - held(200)) / 400; each > halfPayload != o.WholeRuns {
-			t.Errorf("whole runs %t: %.0f bytes held for each further message of 65 kB", o.WholeRuns, each)
+		if perMessage := (heapBytes(600) - heapBytes(200)) / 400; perMessage > halfPayload != o.WholeRuns {
+			t.Errorf("whole runs %t: %.0f bytes held for each further message of 65 kB", o.WholeRuns, perMessage)
 		}
 	}
 }
 
-// ranAlone runs a test of the heap in a new process, and returns false there. In this one, what earlier
-// tests have left may be freed during a measurement.
-func ranAlone(t *testing.T) bool {
+// ranInSubprocess reruns t in a new process and returns true. In that process it returns false. Heap tests need their
+// own process, because memory left by earlier tests may be freed during a measurement.
+func ranInSubprocess(t *testing.T) bool {
 	const variable = "MSGPATH_TEST_ALONE"
 	if os.Getenv(variable) != "" {
 		return false

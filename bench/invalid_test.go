@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// expectReasons runs the arms of o, whose paths are the keys of want. A run must be invalid for a reason that
-// contains its value, or valid if that is "".
+// expectReasons runs the arms (benchmark variants) of o. want maps each arm's Path to a substring of the reason why its
+// run must be invalid, or to "" if the run must be valid.
 func expectReasons(t *testing.T, o Options, want map[string]string) {
 	t.Helper()
 	r, err := Run(t.Context(), o)
@@ -29,14 +29,14 @@ func expectReasons(t *testing.T, o Options, want map[string]string) {
 	}
 }
 
-// scripted is a target with one node that delivers at once. Its zero value has no fault.
+// scripted is a fake one-node Target that delivers messages immediately. Its first group of fields injects faults.
 type scripted struct {
-	fails      string                      // the call that returns an error, such as "Nodes 2"
-	deliveries map[int][]int               // what it delivers in place of a message
-	measured   verdict.Node                // added to the node's account after the warm-up
-	draining   func(context.Context) error // the work after the last delivery
-	closing    func(*scripted)
-	closesAt   string // the call in which it closes its channel
+	failsAt    string                      // the call that fails; "Nodes 2" is the second call of Nodes
+	deliveries map[int][]int               // deliveries[i] is delivered in place of message i
+	measured   verdict.Node                // added to the result of Nodes after the warm-up
+	onDrain    func(context.Context) error // runs after the last delivery
+	onClose    func(*scripted)
+	closesAt   string // the call that closes out, in the format of failsAt
 
 	calls     map[string]int
 	out       chan Delivery
@@ -46,8 +46,8 @@ type scripted struct {
 func (s *scripted) call(method string) error {
 	s.calls[method]++
 	switch fmt.Sprint(method, " ", s.calls[method]) {
-	case s.fails:
-		return errors.New(s.fails)
+	case s.failsAt:
+		return errors.New(s.failsAt)
 	case s.closesAt:
 		close(s.out)
 	}
@@ -82,15 +82,15 @@ func (s *scripted) Nodes(context.Context) ([]Account, error) {
 }
 
 func (s *scripted) drain(ctx context.Context) error {
-	if s.draining == nil {
+	if s.onDrain == nil {
 		return nil
 	}
-	return s.draining(ctx)
+	return s.onDrain(ctx)
 }
 
 func (s *scripted) Close() error {
-	if s.closing != nil {
-		s.closing(s)
+	if s.onClose != nil {
+		s.onClose(s)
 	}
 	return s.call("Close")
 }
@@ -106,57 +106,57 @@ func (s *scripted) Flush(context.Context) error         { return s.call("Flush")
 func (s *scripted) Losses() []string                    { return nil }
 func (s *scripted) Verify(context.Context) (int, error) { return 0, s.call("Verify") }
 
-// These are the checks of the harness. The measured messages are 0 to 9, and those of the warm-up 10 to 13.
+// Messages 10 to 13 are the warm-up, and are sent first. Messages 0 to 9 are measured.
 func TestEachStepCanInvalidateARun(t *testing.T) {
 	cases := map[string]struct {
 		target scripted
 		want   string
 	}{
 		"no-fault": {},
-		"start":    {scripted{fails: "open 1"}, "start: open 1"},
+		"start":    {scripted{failsAt: "open 1"}, "start: open 1"},
 
-		"warm-up-load":    {scripted{fails: "load 1"}, "warm-up: load 1"},
-		"warm-up-refused": {scripted{fails: "Publish 1"}, "warm-up: after 0 deliveries: message 10 was not accepted"},
+		"warm-up-load":    {scripted{failsAt: "load 1"}, "warm-up: load 1"},
+		"warm-up-refused": {scripted{failsAt: "Publish 1"}, "warm-up: after 0 deliveries: message 10 was not accepted"},
 		"warm-up-lost":    {scripted{deliveries: map[int][]int{11: nil}}, "warm-up: after 1 deliveries: no delivery for 30s"},
 		"warm-up-twice":   {scripted{deliveries: map[int][]int{11: {11, 11}}}, "warm-up: after 2 deliveries: message 11 was delivered twice"},
 		"warm-up-late":    {scripted{deliveries: map[int][]int{13: {13, 13}}}, "message 13 was delivered and not published"},
-		"warm-up-account": {scripted{fails: "Nodes 1"}, "warm-up: Nodes 1"},
-		"warm-up-flush":   {scripted{fails: "Flush 1"}, "warm-up: Flush 1"},
-		"warm-up-unload":  {scripted{fails: "load 2"}, "warm-up: load 2"},
+		"warm-up-account": {scripted{failsAt: "Nodes 1"}, "warm-up: Nodes 1"},
+		"warm-up-flush":   {scripted{failsAt: "Flush 1"}, "warm-up: Flush 1"},
+		"warm-up-unload":  {scripted{failsAt: "load 2"}, "warm-up: load 2"},
 
-		"load":        {scripted{fails: "load 3"}, "load 3"},
-		"refused":     {scripted{fails: "Publish 5"}, "message 0 was not accepted"},
+		"load":        {scripted{failsAt: "load 3"}, "load 3"},
+		"refused":     {scripted{failsAt: "Publish 5"}, "message 0 was not accepted"},
 		"lost":        {scripted{deliveries: map[int][]int{3: nil}}, "first missing: 3"},
 		"twice":       {scripted{deliveries: map[int][]int{3: {3, 3}}}, "message 3 was delivered twice"},
 		"unpublished": {scripted{deliveries: map[int][]int{3: {4}}}, "message 4 was delivered and not published"},
 		"publisher-hung": {
-			scripted{draining: (&selfDeliveries{numPublished: 1}).drain}, "the publisher delivered 0 of its own 1",
+			scripted{onDrain: (&selfDeliveries{numPublished: 1}).drain}, "the publisher delivered 0 of its own 1",
 		},
-		"copies-missing": {scripted{draining: (&meshTarget{published: 1}).drain}, "the nodes sent 0 copies of 1 messages"},
-		"flush":          {scripted{fails: "Flush 2"}, "Flush 2"},
-		"unload":         {scripted{fails: "load 4"}, "load 4"},
+		"copies-missing": {scripted{onDrain: (&meshTarget{published: 1}).drain}, "the nodes sent 0 copies of 1 messages"},
+		"flush":          {scripted{failsAt: "Flush 2"}, "Flush 2"},
+		"unload":         {scripted{failsAt: "load 4"}, "load 4"},
 
-		"account":      {scripted{fails: "Nodes 2"}, "Nodes 2"},
+		"account":      {scripted{failsAt: "Nodes 2"}, "Nodes 2"},
 		"dropped":      {scripted{measured: verdict.Node{Dropped: 1}}, "node N dropped 1"},
 		"rejected":     {scripted{measured: verdict.Node{Rejected: 1}}, "node N rejected 1"},
 		"too-few":      {scripted{measured: verdict.Node{Delivered: -1}}, "node N delivered 9 of 10"},
 		"too-many":     {scripted{measured: verdict.Node{Delivered: 1}}, "node N delivered 11 of 10"},
-		"verify":       {scripted{fails: "Verify 1"}, "Verify 1"},
-		"close":        {scripted{fails: "Close 1"}, "Close 1"},
+		"verify":       {scripted{failsAt: "Verify 1"}, "Verify 1"},
+		"close":        {scripted{failsAt: "Close 1"}, "Close 1"},
 		"again":        {scripted{deliveries: map[int][]int{9: {9, 9}}}, "message 9 was delivered again after the run"},
-		"last-account": {scripted{fails: "Nodes 3"}, "Nodes 3"},
-		"not-stopped":  {scripted{closing: func(s *scripted) { s.delivered++ }}, "node N went on after the run"},
+		"last-account": {scripted{failsAt: "Nodes 3"}, "Nodes 3"},
+		"not-stopped":  {scripted{onClose: func(s *scripted) { s.delivered++ }}, "node N went on after the run"},
 
-		"closed-in-close":   {target: scripted{closing: func(s *scripted) { close(s.out) }}},
+		"closed-in-close":   {target: scripted{onClose: func(s *scripted) { close(s.out) }}},
 		"closed-in-warm-up": {scripted{closesAt: "Publish 1", deliveries: map[int][]int{10: nil}}, errClosedEarly.Error()},
 		"closed-in-run":     {scripted{closesAt: "Publish 5", deliveries: map[int][]int{0: nil}}, errClosedEarly.Error()},
 		"closed-after-last": {scripted{closesAt: "Publish 14"}, errClosedEarly.Error()},
 		"again-and-closed": {
-			scripted{closesAt: "Close 1", closing: func(s *scripted) { s.out <- Delivery{Index: 7} }},
+			scripted{closesAt: "Close 1", onClose: func(s *scripted) { s.out <- Delivery{Index: 7} }},
 			"message 7 was delivered again after the run",
 		},
 	}
-	o, want := tiny(Micro, "zerocopy"), make(map[string]string)
+	o, want := tinyOptions(Micro, "zerocopy"), make(map[string]string)
 	for name, c := range cases {
 		want[name] = c.want
 		o.Arms = append(o.Arms, Arm{

@@ -8,8 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestLatencies compares with the sorted values: a percentile is the value of that rank, or
-// at most 0.1 % more.
+// A reported percentile must equal the exact one, taken from the sorted values, or exceed it by at most 0.1 %.
 func TestLatencies(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(rapid.Int64Range(0, maxLatency.Nanoseconds()), 1, 300).Draw(t, "ns")
@@ -36,11 +35,11 @@ func TestLatencies(t *testing.T) {
 	}
 }
 
-// TestLatencyRanks tries every count, because few tell rounding a rank up from rounding it to the
-// nearest: p99 of 51 values has rank 50.49.
+// A percentile's rank must be rounded up, not to the nearest integer. The test tries each number of values, because
+// only some show the difference: the p99 of 51 values has rank 50.49.
 func TestLatencyRanks(t *testing.T) {
 	l := newLatencies()
-	for n := 1; n <= 2000; n++ { // each value is its rank, and small enough to be exact
+	for n := 1; n <= 2000; n++ { // each value equals its rank, and is small enough to be stored exactly
 		l.Record(time.Duration(n))
 		for _, permille := range []int{500, 900, 990, 999, 1000} {
 			percentile := float64(permille) / 10

@@ -28,9 +28,9 @@ func TestCPUProfileShowsTheMeasuredPath(t *testing.T) {
 	}
 }
 
-// A message's time ends at the application, which is after its commit.
+// MessageTime ends when the application gets a message. Latency ends earlier, when the archive commits it.
 func TestMessageTimeIsPerMessage(t *testing.T) {
-	o := small(Macro)
+	o := smallOptions(Macro)
 	o.Paths = []string{"zerocopy"}
 	r := mustRun(t, o)
 	if message, commit := r.Sample(r.Runs[0], verdict.MessageTime, 50), r.Sample(r.Runs[0], verdict.Latency, 50); !(message >= commit) {
@@ -39,7 +39,7 @@ func TestMessageTimeIsPerMessage(t *testing.T) {
 }
 
 func TestCountingRunNamesAWriter(t *testing.T) {
-	o := tiny(Micro, "zerocopy")
+	o := tinyOptions(Micro, "zerocopy")
 	o.CheckSharing = CountsOptions().CheckSharing
 	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }
 	r, err := Run(t.Context(), o)
@@ -52,15 +52,16 @@ func TestRecycledWorkloadIsTheSame(t *testing.T) {
 	w := DefaultOptions().workload(20, 4)
 	recycled := w.withRecycledPayloads(4)
 	for first := 0; first < 24; first += 4 {
-		if digest(recycled.messages(first, first+4)) != digest(w.messages(first, first+4)) {
+		if payloadDigest(recycled.messages(first, first+4)) != payloadDigest(w.messages(first, first+4)) {
 			t.Errorf("messages from %d on differ", first)
 		}
 	}
 }
 
-// On the baseline path nothing but the sharing check notices a write to the wire bytes.
+// A write to shared wire bytes must invalidate the run even if another Target wraps the built-in one. The test uses the
+// baseline path, where only CheckSharing notices the write.
 func TestWrappedTargetReportsAWriter(t *testing.T) {
-	o := tiny(Micro, "baseline")
+	o := tinyOptions(Micro, "baseline")
 	o.CheckSharing = true
 	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }
 	arm := o.arms()[0]
@@ -74,11 +75,12 @@ func TestWrappedTargetReportsAWriter(t *testing.T) {
 // stageSink makes a stage's allocation escape to the heap.
 var stageSink []byte
 
-// The receiver's deliveries do not wait for the publisher's stages, but the measurement must.
+// The receiver B can deliver a message before the publisher A has run its own stages. The measurement must wait for
+// both nodes, or it would miss part of A's cost.
 func TestSlowStageIsMeasuredOnEitherNode(t *testing.T) {
 	const delay, size = 5 * time.Millisecond, 1 << 20
 	for _, slowNode := range []string{"A", "B"} {
-		o := small(Macro)
+		o := smallOptions(Macro)
 		o.Paths, o.Runs, o.Messages = []string{"zerocopy"}, 1, 40
 		o.Profile = Profile{Sizes: []int{1000}, Mix: []int{100}}
 		o.Extra = func(node string, _ counters.Set, _ []byte) {

@@ -26,8 +26,9 @@ func smallMesh(paths ...string) Options {
 	return o
 }
 
-// TestMesh compares a mesh with arithmetic. Its messages are too small for IDONTWANT, so each node
-// forwards to all its neighbours but the sender, and but those whose copies came meanwhile.
+// The counts of a mesh must match values calculated from its topology. The messages are too small for IDONTWANT, so
+// each node forwards a message to every neighbour from which it has not yet received a copy. A "line" is a chain of
+// nodes, in which no node receives duplicates.
 func TestMesh(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	for network, paths := range map[relay.Network][]string{relay.NetworkMsgpath: {"baseline", PathRaw}, relay.NetworkWaku: {"zerocopy", PathRaw}} {
@@ -72,7 +73,8 @@ func TestMesh(t *testing.T) {
 				}
 			}
 		}
-		checkCounts(t, r.Only(func(s verdict.Series, _ int) bool { return s.IsLine() })) // the lock has them from a shorter line
+		// msgpath.lock was made with a shorter line, but the counts do not depend on the length.
+		checkCounts(t, r.Only(func(s verdict.Series, _ int) bool { return s.IsLine() }))
 	}
 }
 
@@ -119,16 +121,16 @@ func TestMeshRunIsInvalidIfOneNodeMissesOneMessage(t *testing.T) {
 	}
 }
 
-// TestHungNodes: the run neither waits for hung nodes nor forgets them.
+// The driver must finish without waiting for nodes whose validators block. Nodes must then let them catch up.
 func TestHungNodes(t *testing.T) {
 	t.Parallel()
 	arms, _ := delayedLinkArms()
 	for _, arm := range arms[2:4] {
-		t.Run(arm.Path, func(t *testing.T) { runHung(t, arm) })
+		t.Run(arm.Path, func(t *testing.T) { checkHungNodes(t, arm) })
 	}
 }
 
-func runHung(t *testing.T, arm Arm) {
+func checkHungNodes(t *testing.T, arm Arm) {
 	o := smallMesh()
 	o.Nodes, o.Degree = 4, 3
 	target := arm.newTarget(o, NodeOptions{Archive: Discard}).(*meshTarget)
@@ -172,7 +174,7 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 		"waku":        {func(o *Options) { o.Network = relay.NetworkWaku }, []float64{0.80, 1, 1.1, 1.5}},
 		"1 kB":        {func(o *Options) { o.Profile = smallProfile() }, []float64{0.70}},
 		"link":        {func(o *Options) { o.Link = "10ms" }, nil},
-		"other sizes": {func(o *Options) { o.Profile = small().Profile }, nil},
+		"other sizes": {func(o *Options) { o.Profile = smallOptions().Profile }, nil},
 		"other mesh":  {func(o *Options) { o.Degree = 4 }, nil},
 		"archive":     {func(o *Options) { o.Archive = DefaultArchive }, nil},
 		"trees":       {func(o *Options) { o.Routing, o.WarmupMacro = relay.RoutingTrees, o.Nodes }, []float64{0.30, 1.2}},

@@ -22,11 +22,11 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// TestPeersAreNotEncodedFor: peers behind the receiver cost no encode and no copy, however many
-// they are and on however many topics. None of them does more work than the receiver.
+// Forwarding to more peers, or on more topics, must cost the publisher A and the receiver B no extra encode or copy. No
+// peer of B may do more work than B.
 func TestPeersAreNotEncodedFor(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	o := small()
+	o := smallOptions()
 	for _, peers := range []int{0, 1, 16} {
 		o.Arms = append(o.Arms, nodeArm(Macro, fmt.Sprint("peers=", peers), relay.PathZerocopy, func(n *NodeOptions) { n.Peers, n.Topics = peers, 1+peers%5 }))
 	}
@@ -44,8 +44,8 @@ func TestPeersAreNotEncodedFor(t *testing.T) {
 					if want := locktest.Count(t, locked, n.Name, metric); got != want {
 						t.Errorf("%s: %s of node %s are %v, want %v", run.Name(), metric, n.Name, got, want)
 					}
-				} else if most := locktest.Count(t, locked, "B", metric); got > most || got == 0 && metric == "decodes/msg" {
-					t.Errorf("%s: %s of peer %s are %v, and %v of the receiver", run.Name(), metric, n.Name, got, most)
+				} else if limit := locktest.Count(t, locked, "B", metric); got > limit || got == 0 && metric == "decodes/msg" {
+					t.Errorf("%s: %s of peer %s are %v, and %v of the receiver", run.Name(), metric, n.Name, got, limit)
 				}
 			}
 		}
@@ -55,7 +55,7 @@ func TestPeersAreNotEncodedFor(t *testing.T) {
 	}
 }
 
-// What cannot start is taken down, and Close may be called again.
+// After a failed Start, Close must succeed, even twice, and leave no goroutine running.
 func TestTargetsThatDoNotStart(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	ctx, cancel := context.WithCancel(t.Context())
@@ -76,7 +76,7 @@ func TestTargetsThatDoNotStart(t *testing.T) {
 func TestSeveralTopics(t *testing.T) {
 	for scenario, newTarget := range map[string]func(NodeOptions) Target{Micro: NewMicro, Macro: NewMacro} {
 		for _, lightPeers := range []int{0, 1} {
-			o := tiny(scenario, "zerocopy")
+			o := tinyOptions(scenario, "zerocopy")
 			o.Arms = []Arm{{Series: verdict.Series{Scenario: scenario, Path: "topics"}, Target: func(n NodeOptions) Target {
 				n.Topics = 2
 				n.LightPeers = lightPeers
@@ -100,8 +100,8 @@ func TestRawTellsWhyItDidNotStart(t *testing.T) {
 	}
 }
 
-// A message on its way is reported once, when the receiver and all its peers have it, in
-// whatever order it arrives, with the time of the last.
+// A deliveryTracker must report a message once, when the receiver (node 0) and all its peers have it, in any order. The
+// report has the time of the last arrival.
 func TestGathering(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 0, 2}} {
 		g := newDeliveryTracker(2, 2)
@@ -132,13 +132,12 @@ func TestGathering(t *testing.T) {
 		if g.checkAndRecordArrival(0, Delivery{Index: 2}) == nil || g.checkAndRecordArrival(1, Delivery{Index: -1}) == nil {
 			t.Error("a message that was not published has no error")
 		}
-		for range 10 { // nobody is held up by messages that come again and again
+		for range 10 { // repeated arrivals must not block, even when g.delivered is full
 			arrive(0, 0)
 		}
 	}
 }
 
-// archiveOf returns a running archive in memory that has ms.
 func archiveOf(t *testing.T, ms ...*pb.WakuMessage) *archive.Archive {
 	t.Helper()
 	stored := make(chan error, len(ms))
@@ -170,8 +169,8 @@ func TestVerifyFindsWhatIsMissingAddedOrAltered(t *testing.T) {
 		want[message.Key{Timestamp: m.GetTimestamp(), Hash: message.Blake3.Sum(PubsubTopic, m)}] = true
 	}
 	other := generateAll(2, DefaultProfile(), 1, time.Unix(0, messages[2].GetTimestamp()), 0)[0]
-	whole := archiveOf(t, messages...)
-	stored, err := whole.Get(t.Context(), message.Blake3.Sum(PubsubTopic, messages[1]))
+	complete := archiveOf(t, messages...)
+	stored, err := complete.Get(t.Context(), message.Blake3.Sum(PubsubTopic, messages[1]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,10 +179,10 @@ func TestVerifyFindsWhatIsMissingAddedOrAltered(t *testing.T) {
 		alter   byte
 		want    string
 	}{
-		{whole, 0, ""},
+		{complete, 0, ""},
 		{archiveOf(t, messages[:2]...), 0, "1 of 3 messages are missing"},
 		{archiveOf(t, messages[0], messages[1], other), 0, "not published"},
-		{whole, 1, "altered"}, // the archive in memory returns its own bytes
+		{complete, 1, "altered"}, // stored shares its payload with this in-memory archive
 	} {
 		stored.Message.Payload[100] ^= c.alter
 		err := verifyArchive(t.Context(), c.archive, NodeOptions{}, want)
@@ -210,7 +209,7 @@ func TestCheckNodes(t *testing.T) {
 	}
 }
 
-// A push that is lost is told at once, and makes the run unusable.
+// A lost push to a light client must appear in Losses while the run is still going, and make the run invalid.
 func TestLostPushIsTold(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	m := NewMacro(NodeOptions{Path: relay.PathZerocopy, Archive: "memory", LightPeers: 2, Logger: slog.New(slog.DiscardHandler)}).(*nodesTarget)
@@ -242,7 +241,6 @@ func TestLostPushIsTold(t *testing.T) {
 	}
 }
 
-// What reaches a light peer is compared with what was published.
 func TestAlteredPushIsFound(t *testing.T) {
 	sent := generateAll(1, DefaultProfile(), 2, time.Unix(1, 0), 0)
 	target := newBatch(0, sent)

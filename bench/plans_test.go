@@ -15,8 +15,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// TestPlans runs each arm of each plan once, with few messages: nothing is lost, each ratio is
-// measured, and the process is left as it was.
+// Each built-in comparison (Plan) must run without losing messages, measure its ratios, and restore the process's GC
+// settings and GOMAXPROCS.
 func TestPlans(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	settings := func() [3]int64 {
@@ -31,7 +31,7 @@ func TestPlans(t *testing.T) {
 				testutil.Slow(t)
 			}
 			o := p.Options
-			o.Runs, o.Messages, o.WarmupMicro, o.WarmupMacro, o.Profile = 1, 20, 2, 2, small().Profile
+			o.Runs, o.Messages, o.WarmupMicro, o.WarmupMacro, o.Profile = 1, 20, 2, 2, smallOptions().Profile
 			o.Nodes, o.Degree = 3, 2
 			for i := range o.Arms {
 				o.Arms[i].Messages = min(o.Arms[i].Messages, 50)

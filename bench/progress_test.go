@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// In a log there is a line when ten seconds have passed, and one only.
+// A writer that is not a terminal gets at most one line per logInterval.
 func TestProgressInALog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -23,7 +23,7 @@ func TestProgressInALog(t *testing.T) {
 	})
 }
 
-// On a terminal each step replaces the line of the one before, and nothing stays.
+// On a terminal, each step overwrites the previous step's line, and Done erases the last.
 func TestProgressOnATerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var screen bytes.Buffer
@@ -41,7 +41,7 @@ func TestProgressOnATerminal(t *testing.T) {
 	})
 }
 
-// Without a writer a step is counted and not written, also when a line is due.
+// With a nil writer, Step must count the step and write nothing, even after logInterval.
 func TestNoProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewProgress(nil, 0)

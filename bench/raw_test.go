@@ -7,9 +7,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// The link's delay keeps most of the window in the publisher's queue, each message with its IDONTWANT.
+// Gossipsub's outbound queue must not drop messages at the largest Options.Window (messages in flight). The link's
+// delay keeps most of them in the publisher's queue, where each also needs a slot for its IDONTWANT.
 func TestBareGossipsubHoldsTheLargestWindow(t *testing.T) {
-	o := tiny(Macro, PathRaw)
+	o := tinyOptions(Macro, PathRaw)
 	o.Window, o.Messages = relay.DefaultSubscription, relay.DefaultSubscription
 	o.Link, o.Profile = "10ms", Profile{Sizes: []int{2000}, Mix: []int{100}}
 	o.Arms = []Arm{

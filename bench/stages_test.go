@@ -15,7 +15,6 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// slowStage takes a second for each message.
 type slowStage struct{ finished atomic.Int64 }
 
 func (s *slowStage) run() {
@@ -23,7 +22,7 @@ func (s *slowStage) run() {
 	s.finished.Add(1)
 }
 
-// slowInbox slows the stage of a node's inbox, which follows the sync set.
+// slowInbox runs a slowStage in a node's inbox stage, which comes after the archive and the sync set.
 type slowInbox struct {
 	node.Delivery
 	stage *slowStage
@@ -43,7 +42,7 @@ func (slowInbox) Run(ctx context.Context, _ delivery.Publisher) error {
 	return nil
 }
 
-// startMicro returns an idle target with one message.
+// startMicro starts a single-node target with one message ready to publish, and waits until the node is idle.
 func startMicro(t *testing.T, o NodeOptions) *nodesTarget {
 	t.Helper()
 	o.Archive = "memory"
@@ -53,7 +52,7 @@ func startMicro(t *testing.T, o NodeOptions) *nodesTarget {
 	if err := target.Start(t.Context(), []*pb.WakuMessage{m}); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(10 * time.Second) // an inbox first looks through the archive
+	time.Sleep(10 * time.Second) // lets an inbox finish its initial scan of the archive
 	return target
 }
 

@@ -10,13 +10,13 @@ import (
 
 func TestSeedDecidesTopology(t *testing.T) {
 	t.Parallel()
-	of := func(seed uint64) topology.Graph {
+	graphOf := func(seed uint64) topology.Graph {
 		o := DefaultMeshOptions()
 		o.Seed = seed
 		return o.arms()[0].newTarget(o, NodeOptions{}).(*meshTarget).topology
 	}
-	if first := of(1); !reflect.DeepEqual(first, of(1)) || reflect.DeepEqual(first, of(2)) {
-		t.Errorf("seed 1 gives %v and %v, seed 2 %v", first, of(1), of(2))
+	if first := graphOf(1); !reflect.DeepEqual(first, graphOf(1)) || reflect.DeepEqual(first, graphOf(2)) {
+		t.Errorf("seed 1 gives %v and %v, seed 2 %v", first, graphOf(1), graphOf(2))
 	}
 }
 

@@ -25,7 +25,8 @@ func TestParseLink(t *testing.T) {
 	}
 }
 
-// TestLink: messages take the link's delay, and the bytes on the wire are those of the copies and some framing.
+// On a simulated link, messages must take at least the link's delay, and WireBytes must be the size of the received
+// copies plus some framing.
 func TestLink(t *testing.T) {
 	const size, delay = 5000, 5 * time.Millisecond
 	o := smallMesh("zerocopy", PathRaw)

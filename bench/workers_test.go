@@ -18,20 +18,20 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// inWorkers returns options whose workers are this test binary: see TestMain.
-func inWorkers(archive string) Options {
-	o := small(Micro, Macro)
+// workerOptions returns options that make each run in a worker process. The worker is this test binary: see TestMain.
+func workerOptions(archive string) Options {
+	o := smallOptions(Micro, Macro)
 	o.Paths, o.Messages, o.Runs, o.Cold, o.Archive = []string{"baseline"}, 100, 2, true, archive
 	o.Worker = []string{os.Args[0], "worker", archive}
 	return o
 }
 
-// serveTest is a worker that logs where the last message of micro was handled.
-func serveTest(archive string) error {
+// serveAsWorker is a worker's main function. At the last message of a micro run it logs "GOMAXPROCS@allowed CPUs".
+func serveAsWorker(archive string) error {
 	if strings.Contains(os.Getenv("GODEBUG"), "madvdontneed=0,") {
 		return errors.New("the worker of a cold run keeps its heap mapped")
 	}
-	o, handled := inWorkers(archive), 0
+	o, handled := workerOptions(archive), 0
 	o.Extra = func(node string, _ counters.Set, _ []byte) {
 		if node != "node" {
 			return
@@ -47,10 +47,10 @@ func serveTest(archive string) error {
 }
 
 func TestWorkers(t *testing.T) {
-	t.Setenv("GODEBUG", "") // see serveTest
+	t.Setenv("GODEBUG", "") // serveAsWorker would reject an inherited madvdontneed=0
 	var log strings.Builder
 	dir := t.TempDir()
-	o := inWorkers("sqlite:" + filepath.Join(dir, "shared.db"))
+	o := workerOptions("sqlite:" + filepath.Join(dir, "shared.db"))
 	o.LogTo = &log
 	r := mustRun(t, o)
 	checkCounts(t, r)
@@ -61,8 +61,9 @@ func TestWorkers(t *testing.T) {
 	if diff := cmp.Diff([]string{"micro1 true true", "micro2 true true", "macro1 true false", "macro2 true false"}, got); diff != "" {
 		t.Errorf("runs, with CPU time and A/A time:\n%s", diff)
 	}
-	where, _, _ := strings.Cut(log.String(), "\n")
-	if log.String() != strings.Repeat(where+"\n", 4) || !strings.HasPrefix(where, "1@") || strings.ContainsAny(where, ",-") {
+	firstLine, _, _ := strings.Cut(log.String(), "\n")
+	if log.String() != strings.Repeat(firstLine+"\n", 4) || !strings.HasPrefix(firstLine, "1@") ||
+		strings.ContainsAny(firstLine, ",-") {
 		t.Errorf("GOMAXPROCS@CPUs of micro's workers, want the same single CPU four times:\n%s", &log)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -71,8 +72,8 @@ func TestWorkers(t *testing.T) {
 }
 
 func TestWorkerWithOtherSettingsIsRefused(t *testing.T) {
-	t.Setenv("GODEBUG", "") // see serveTest
-	o := inWorkers(Discard)
+	t.Setenv("GODEBUG", "") // as in TestWorkers
+	o := workerOptions(Discard)
 	o.Seed++
 	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "the worker ran with the settings") {
 		t.Errorf("got %v", err)

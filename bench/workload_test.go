@@ -17,10 +17,9 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-var testBase = time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC)
+var baseTime = time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC)
 
-// digest covers sizes, payloads and their order.
-func digest(messages []*pb.WakuMessage) string {
+func payloadDigest(messages []*pb.WakuMessage) string {
 	h := sha256.New()
 	for _, m := range messages {
 		var size [8]byte
@@ -31,12 +30,11 @@ func digest(messages []*pb.WakuMessage) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// TestWorkloadGolden fixes the workload for good: results of two versions of
-// the program compare only if it is the same.
+// The generated workload must never change, or results from different versions of msgpath could not be compared.
 func TestWorkloadGolden(t *testing.T) {
-	w := generateAll(42, DefaultProfile(), 1000, testBase, 0)
+	w := generateAll(42, DefaultProfile(), 1000, baseTime, 0)
 	const want = "5b9005c291a15ad8f00782865fef4bc75d3c3b9defa4f5b1ddc3384d16eea175"
-	if got := digest(w); got != want {
+	if got := payloadDigest(w); got != want {
 		t.Errorf("digest of the workload of seed 42 is %s, want %s", got, want)
 	}
 	sum := 0
@@ -50,13 +48,13 @@ func TestWorkloadGolden(t *testing.T) {
 
 func TestWorkloadDependsOnSeed(t *testing.T) {
 	build := func(seed uint64) []*pb.WakuMessage {
-		return generateAll(seed, DefaultProfile(), 40, testBase, 0)
+		return generateAll(seed, DefaultProfile(), 40, baseTime, 0)
 	}
 	first, again, other := build(1), build(1), build(2)
-	if digest(first) != digest(again) {
+	if payloadDigest(first) != payloadDigest(again) {
 		t.Error("one seed gave two workloads")
 	}
-	if digest(first) == digest(other) {
+	if payloadDigest(first) == payloadDigest(other) {
 		t.Error("two seeds gave one workload")
 	}
 	if slices.Equal(sizesOf(first), sizesOf(other)) {
@@ -72,7 +70,7 @@ func sizesOf(messages []*pb.WakuMessage) (sizes []int) {
 }
 
 func TestWorkloadMixIsExactAndShuffled(t *testing.T) {
-	sizes := sizesOf(generateAll(42, DefaultProfile(), 100, testBase, 0))
+	sizes := sizesOf(generateAll(42, DefaultProfile(), 100, baseTime, 0))
 	if slices.IsSorted(sizes) {
 		t.Error("sizes are in order")
 	}
@@ -89,14 +87,14 @@ func TestWorkloadMixIsExactAndShuffled(t *testing.T) {
 func TestWorkloadMessages(t *testing.T) {
 	const n, warmup = 60, 20
 	p := Profile{Sizes: []int{8, 200}, Mix: []int{50, 50}}
-	measured := generateAll(7, p, n, testBase, 0)
-	warm := generateAll(7, p, warmup, testBase, n)
+	measured := generateAll(7, p, n, baseTime, 0)
+	warm := generateAll(7, p, warmup, baseTime, n)
 	payloads, stamps, hashes := map[string]bool{}, map[int64]bool{}, map[message.Hash]bool{}
 	for i, m := range append(measured, warm...) {
 		if index := binary.BigEndian.Uint64(m.GetPayload()); index != uint64(i) {
 			t.Errorf("message %d: payload has index %d", i, index)
 		}
-		if got, want := m.GetTimestamp(), testBase.UnixNano()+int64(i); got != want {
+		if got, want := m.GetTimestamp(), baseTime.UnixNano()+int64(i); got != want {
 			t.Errorf("message %d: timestamp %d, want %d", i, got, want)
 		}
 		if m.GetContentTopic() != "/waku/2/default-content/proto" || m.GetVersion() != 2 || m.Meta != nil {
@@ -111,33 +109,31 @@ func TestWorkloadMessages(t *testing.T) {
 	}
 }
 
-// TestWorkloadPayloadIgnoresNeighbours changes the number of messages before a
-// message of the same size: its payload stays.
+// A message's payload must not depend on how many messages were generated before it.
 func TestWorkloadPayloadIgnoresNeighbours(t *testing.T) {
 	p := Profile{Sizes: []int{100}, Mix: []int{100}}
-	long := generateAll(3, p, 10, testBase, 0)
-	short := generateAll(3, p, 1, testBase.Add(time.Hour), 9)
+	long := generateAll(3, p, 10, baseTime, 0)
+	short := generateAll(3, p, 1, baseTime.Add(time.Hour), 9)
 	if !bytes.Equal(long[9].GetPayload(), short[0].GetPayload()) {
 		t.Error("the payload of index 9 depends on where the workload begins")
 	}
 }
 
-// TestWorkloadDoesNotCompress compresses messages singly and together.
 func TestWorkloadDoesNotCompress(t *testing.T) {
 	var all []byte
-	for _, m := range generateAll(42, DefaultProfile(), 8, testBase, 0) {
-		// 8 bytes of index compress, the rest must not.
-		if got := compressed(t, m.GetPayload()); got < len(m.GetPayload())-payloadNumberBytes {
+	for _, m := range generateAll(42, DefaultProfile(), 8, baseTime, 0) {
+		// Only the first 8 bytes, which hold the message's number, may compress.
+		if got := compressedSize(t, m.GetPayload()); got < len(m.GetPayload())-payloadNumberBytes {
 			t.Errorf("a payload of %d bytes compresses to %d", len(m.GetPayload()), got)
 		}
 		all = append(all, m.GetPayload()...)
 	}
-	if got := compressed(t, all); got < len(all)*999/1000 {
+	if got := compressedSize(t, all); got < len(all)*999/1000 {
 		t.Errorf("payloads of %d bytes compress to %d", len(all), got)
 	}
 }
 
-func compressed(t *testing.T, data []byte) int {
+func compressedSize(t *testing.T, data []byte) int {
 	t.Helper()
 	var out bytes.Buffer
 	w, err := flate.NewWriter(&out, flate.BestCompression)
@@ -153,8 +149,7 @@ func compressed(t *testing.T, data []byte) int {
 	return out.Len()
 }
 
-// TestWorkloadIsPublishable puts the largest and the smallest message through
-// the limits of a node and back.
+// The smallest and the largest generated message must pass a node's limits, and decode unchanged.
 func TestWorkloadIsPublishable(t *testing.T) {
 	p := Profile{Sizes: []int{payloadNumberBytes, MaxPayload}, Mix: []int{50, 50}}
 	for _, m := range generateAll(42, p, 2, time.Now(), 0) {
@@ -172,6 +167,6 @@ func TestWorkloadIsPublishable(t *testing.T) {
 func BenchmarkNewWorkload(b *testing.B) {
 	b.SetBytes(65_000_000)
 	for b.Loop() {
-		generateAll(42, DefaultProfile(), 1000, testBase, 0)
+		generateAll(42, DefaultProfile(), 1000, baseTime, 0)
 	}
 }
