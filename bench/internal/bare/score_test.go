@@ -19,7 +19,7 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// TestBrokenPromise: a peer that announces a message and withholds it is a loss within PenaltyTime.
+// If a peer announces a message (IHAVE) and never sends it, Losses must report the peer's penalty within PenaltyTime.
 func TestBrokenPromise(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		topic := "t"
