@@ -17,7 +17,7 @@ func TestSchedule(t *testing.T) {
 		name   string
 		plan   schedule
 		target int
-		due    map[int]time.Duration // by number
+		due    map[int]time.Duration // due times by message number
 	}{
 		{"published", publishedSchedule(120), 19_200, map[int]time.Duration{
 			0: 12500 * time.Microsecond, 2399: 30 * time.Second, 2400 + 239: 31 * time.Second, 16_799: 90 * time.Second, 19_199: 120 * time.Second,
@@ -39,7 +39,8 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
-// Of the published run's 19,199 messages 960 were the cold tenant's, and 385 failed first.
+// The load must match the published benchmark of @nestarc/inbox. Of its 19,199 messages, 960 belonged to the cold
+// (low-traffic) tenant, and 385 failed on their first attempt.
 func TestTenantsAndFailures(t *testing.T) {
 	cold, failures := 0, 0
 	for number := range 19_199 {
@@ -57,13 +58,13 @@ func TestTenantsAndFailures(t *testing.T) {
 
 func TestSustained(t *testing.T) {
 	testutil.Slow(t)
-	onEach(t, func(t *testing.T, h Harness) {
+	forEachDatabase(t, func(t *testing.T, h Harness) {
 		o := Sustained{Harness: h, Seconds: 1, RecoverySeconds: 10, Retained: 50}
 		r, err := o.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Observed = result.Observed{Backlog: true} // a busy machine may not show it in so short a time
+		r.Observed = result.Observed{Backlog: true} // on a busy machine, so short a run may show no overload
 		if problems := r.Problems(); problems != nil {
 			t.Error(problems)
 		}
@@ -96,7 +97,7 @@ func TestPoolWaitsLeaveOutTheSetUp(t *testing.T) {
 		for range 10_000 {
 			db.pool.waitTimes.Record(time.Hour)
 		}
-		_, err := measureLoad(t.Context(), db, Sustained{Seconds: 1, RecoverySeconds: 10}, &load, silent{})
+		_, err := measureLoad(t.Context(), db, Sustained{Seconds: 1, RecoverySeconds: 10}, &load, noProgress{})
 		return err
 	})
 	if median, measured := load.PoolWaitMs["p50"]; err != nil || !measured || median > result.Milliseconds(time.Minute) {
@@ -104,18 +105,19 @@ func TestPoolWaitsLeaveOutTheSetUp(t *testing.T) {
 	}
 }
 
-// The pressure of a run is seen if half of the messages that cannot be handled in time waited.
+// judge must report a backlog that exceeds half of the surplus: the messages that arrive beyond what the workers can
+// handle. Here the second load has a surplus of 3 s × (300 - 200)/s = 300.
 func TestJudge(t *testing.T) {
 	for _, tt := range []struct {
-		backlog, queue  int
-		pressed, queued bool
+		backlog, queue         int
+		wantBacklog, wantQueue bool
 	}{{100, 0, false, false}, {151, 0, true, false}, {100, 1, false, true}} {
 		r := result.Sustained{DrainPerSecond: 200, Scenarios: []result.Load{
 			{Phases: []result.Phase{{Seconds: 10, PerSecond: 100}}, Samples: []result.Sample{{Backlog: 1000, PoolQueue: &tt.queue}}},
 			{Phases: []result.Phase{{Seconds: 3, PerSecond: 300}}, Samples: []result.Sample{{Backlog: tt.backlog, PoolQueue: new(int)}}},
 		}}
 		judge(&r)
-		if r.Observed.Backlog != tt.pressed || *r.Observed.PoolQueue != tt.queued {
+		if r.Observed.Backlog != tt.wantBacklog || *r.Observed.PoolQueue != tt.wantQueue {
 			t.Errorf("%+v: backlog %v, pool queue %v", tt, r.Observed.Backlog, *r.Observed.PoolQueue)
 		}
 	}

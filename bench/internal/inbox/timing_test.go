@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// p99 of 51 times has rank 50.49, and so is the slowest.
+// The p99 of 51 durations has rank 50.49, which must be rounded up to the slowest one.
 func TestPercentilesIncludeTheSlowestCall(t *testing.T) {
 	times := newTimings()
 	for range 50 {
