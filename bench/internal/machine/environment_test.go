@@ -13,8 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestReadEnvironment compares with what the kernel says of itself, and with settings that
-// the process was not started with.
+// ReadEnvironment must report the running kernel, and the current GC settings rather than those at process start.
 func TestReadEnvironment(t *testing.T) {
 	percent, limit := debug.SetGCPercent(57), debug.SetMemoryLimit(1<<40)
 	defer func() {

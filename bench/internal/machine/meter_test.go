@@ -10,13 +10,13 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-var sink [][]byte // what a test allocates, so that it is on the heap
+var sink [][]byte // makes a test's allocations escape to the heap
 
 func valueOf(samples []verdict.Sample, metric string) float64 {
 	return samples[slices.IndexFunc(samples, func(s verdict.Sample) bool { return s.Metric == metric })].Value
 }
 
-// TestMeter allocates a known amount, of which a known part stays, and works without a pause.
+// A Meter's samples must match a known load: 2000 allocations, of which 500 stay live, 3 GCs and a 50 ms busy loop.
 func TestMeter(t *testing.T) {
 	const n, size, kept = 2000, 4096, 500
 	defer func() { sink = nil }()
@@ -41,15 +41,15 @@ func TestMeter(t *testing.T) {
 	})
 	m.Stop()
 	samples := m.Samples(n)
-	outer := time.Since(began).Seconds()
-	for metric, bounds := range map[string][2]float64{ // the runtime allocates too, so memory may be halfway to a double count
+	elapsed := time.Since(began).Seconds()
+	for metric, bounds := range map[string][2]float64{ // the memory bounds allow 50 % for the runtime's own allocations
 		verdict.Allocations: {1, 1.5},
 		verdict.Allocated:   {size, size * 1.5},
 		verdict.LiveHeap:    {kept * size * 0.5, kept * size * 1.5},
 		verdict.PeakHeap:    {n * size, 1e9},
-		verdict.Collections: {3, 6}, // those of start and stop count nowhere
-		verdict.WallTime:    {0.05 / n, outer / n},
-		verdict.CPUTime:     {0.001 / n, (outer + 0.02) * float64(runtime.NumCPU()) / n},
+		verdict.Collections: {3, 6}, // the GCs that Settle and Samples force must not count
+		verdict.WallTime:    {0.05 / n, elapsed / n},
+		verdict.CPUTime:     {0.001 / n, (elapsed + 0.02) * float64(runtime.NumCPU()) / n},
 	} {
 		if v := valueOf(samples, metric); v < bounds[0] || v > bounds[1] {
 			t.Errorf("%s is %v, want %v", metric, v, bounds)
@@ -61,7 +61,7 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-// TestMeterSampleAllocatesNothing guards what is measured against the measuring.
+// An allocation in Sample would be charged to the code being measured.
 func TestMeterSampleAllocatesNothing(t *testing.T) {
 	const samples = 20
 	m := NewMeter(samples+1, 0)
@@ -71,8 +71,8 @@ func TestMeterSampleAllocatesNothing(t *testing.T) {
 	}
 }
 
-// burn uses CPU time, however busy the machine is.
-func burn(d time.Duration) {
+// burnCPU spins until its thread has used d of CPU time, however busy the machine is.
+func burnCPU(d time.Duration) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	for end := threadCPU() + d; threadCPU() < end; {
@@ -85,12 +85,12 @@ func TestMeterChargesBackgroundWorkAndNotTheHarness(t *testing.T) {
 	m.Start()
 	_ = m.Exclude(func() error {
 		done := make(chan struct{})
-		go func() { burn(20 * time.Millisecond); close(done) }()
+		go func() { burnCPU(20 * time.Millisecond); close(done) }()
 		<-done
-		burn(300 * time.Millisecond)
+		burnCPU(300 * time.Millisecond)
 		return nil
 	})
-	burn(20 * time.Millisecond) // between slices
+	burnCPU(20 * time.Millisecond) // outside Time and Exclude: counts as CPU time, but not as wall time
 	m.Stop()
 	cpu := m.stopUsage.cpu - m.startUsage.cpu
 	if cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wallTime != 0 {
