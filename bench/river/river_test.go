@@ -33,19 +33,19 @@ const (
 	insertEffect = "INSERT INTO effects (number) VALUES ($1)"
 )
 
-// mode is one comparison.
+// A mode holds the settings of one comparison between River and package delivery.
 type mode struct {
-	name    string
-	backlog int     // messages and jobs
-	batch   int     // Options.Batch; all other options have their defaults
-	writes  bool    // whether a handler inserts a row in the transaction of its completion, or does nothing
-	apart   bool    // whether River's worker inserts that row outside the transaction, and so at least once
-	goal    float64 // least ratio of delivery's rate to River's
+	name      string
+	backlog   int     // number of messages, and of River jobs
+	batch     int     // Options.Batch; all other options have their defaults
+	writes    bool    // whether a handler inserts a row in the transaction that completes its job, or does nothing
+	outsideTx bool    // whether River's worker inserts its row outside the transaction (at-least-once semantics)
+	goal      float64 // minimum ratio of delivery's rate to River's
 }
 
 var modes = []mode{
 	{name: "default", backlog: 10_000, writes: true, goal: 1},
-	{name: "default-against-at-least-once", backlog: 10_000, writes: true, apart: true},
+	{name: "default-against-at-least-once", backlog: 10_000, writes: true, outsideTx: true},
 	{name: "batched", backlog: 10_000, batch: delivery.DefaultBatch, writes: true, goal: 2},
 	{name: "batched-empty-handler", backlog: 30_000, batch: 500, goal: 2},
 }
@@ -101,8 +101,8 @@ func median[T cmp.Ordered](values []T) T {
 	return values[len(values)/2]
 }
 
-// settled runs VACUUM and CHECKPOINT, so that each side begins with nothing left to do.
-func settled(b *testing.B, pool *pgxpool.Pool) {
+// vacuumAndCheckpoint finishes PostgreSQL's pending maintenance, so that it does not slow the next measurement.
+func vacuumAndCheckpoint(b *testing.B, pool *pgxpool.Pool) {
 	for _, sql := range []string{"VACUUM (ANALYZE)", "CHECKPOINT"} {
 		if _, err := pool.Exec(b.Context(), sql); err != nil {
 			b.Fatal(err)
@@ -118,18 +118,19 @@ func (job) Kind() string { return "nothing" }
 
 type worker struct {
 	river.WorkerDefaults[job]
-	pool    *pgxpool.Pool // nil: it does nothing
-	apart   bool          // as in mode
-	handled atomic.Int64
+	pool      *pgxpool.Pool // if nil, Work inserts no row
+	outsideTx bool
+	handled   atomic.Int64
 }
 
-// Work is a transactional handler as River's manual describes it, or an ordinary one, which River completes later.
+// Work inserts a row and completes the job in one transaction, as River's manual describes. With outsideTx or without a
+// pool, it leaves the job for River to complete later.
 func (w *worker) Work(ctx context.Context, j *river.Job[job]) error {
 	defer w.handled.Add(1)
 	if w.pool == nil {
 		return nil
 	}
-	if w.apart {
+	if w.outsideTx {
 		_, err := w.pool.Exec(ctx, insertEffect, j.ID)
 		return err
 	}
@@ -146,7 +147,7 @@ func (w *worker) Work(ctx context.Context, j *river.Job[job]) error {
 func (m mode) drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
 	ctx := b.Context()
 	workers := river.NewWorkers()
-	w := &worker{apart: m.apart}
+	w := &worker{outsideTx: m.outsideTx}
 	if m.writes {
 		w.pool = pool
 	}
@@ -168,12 +169,12 @@ func (m mode) drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
 			b.Fatal(err)
 		}
 	}
-	settled(b, pool)
+	vacuumAndCheckpoint(b, pool)
 	began := time.Now()
 	if err := client.Start(ctx); err != nil {
 		b.Fatal(err)
 	}
-	m.waitFor(b, pool, &w.handled, "SELECT count(*) FROM river_job WHERE state <> 'completed'")
+	m.waitUntilDrained(b, pool, &w.handled, "SELECT count(*) FROM river_job WHERE state <> 'completed'")
 	took := time.Since(began)
 	if err := client.Stop(ctx); err != nil {
 		b.Fatal(err)
@@ -200,16 +201,16 @@ func (m mode) drainDelivery(b *testing.B, pool *pgxpool.Pool) float64 {
 		}
 		return err
 	})
-	if err := fill(ctx, d, m.backlog); err != nil {
+	if err := acceptBacklog(ctx, d, m.backlog); err != nil {
 		b.Fatal(err)
 	}
-	settled(b, pool)
+	vacuumAndCheckpoint(b, pool)
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	stopped := make(chan error, 1)
 	began := time.Now()
 	go func() { stopped <- d.Run(running, nil) }()
-	m.waitFor(b, pool, &handled, "SELECT count(*) FROM delivery_work")
+	m.waitUntilDrained(b, pool, &handled, "SELECT count(*) FROM delivery_work")
 	took := time.Since(began)
 	stop()
 	if err := <-stopped; err != nil {
@@ -233,8 +234,7 @@ func (m mode) verify(b *testing.B, pool *pgxpool.Pool, handled *atomic.Int64, ta
 	}
 }
 
-// fill accepts a backlog of small messages.
-func fill[Tx any](ctx context.Context, d *delivery.Delivery[Tx], backlog int) error {
+func acceptBacklog[Tx any](ctx context.Context, d *delivery.Delivery[Tx], backlog int) error {
 	errs := make(chan error)
 	const callers = 64
 	for c := range callers {
@@ -253,14 +253,14 @@ func fill[Tx any](ctx context.Context, d *delivery.Delivery[Tx], backlog int) er
 	return failed
 }
 
-// waitFor returns when a count has come down to 0. It leaves the server alone until all handlers have run.
-func (m mode) waitFor(b *testing.B, pool *pgxpool.Pool, handled *atomic.Int64, count string) {
+// waitUntilDrained polls countQuery until it returns 0. It sends no query until all handlers have run.
+func (m mode) waitUntilDrained(b *testing.B, pool *pgxpool.Pool, handled *atomic.Int64, countQuery string) {
 	for tick := time.Tick(5 * time.Millisecond); ; <-tick {
 		if int(handled.Load()) < m.backlog {
 			continue
 		}
 		var left int
-		if err := pool.QueryRow(b.Context(), count).Scan(&left); err != nil {
+		if err := pool.QueryRow(b.Context(), countQuery).Scan(&left); err != nil {
 			b.Fatal(err)
 		}
 		if left == 0 {
