@@ -11,11 +11,10 @@ import (
 	"testing"
 )
 
-// Both builds have one API: the exported identifiers of on.go and off.go, their
-// signatures and their documentation. A compiler sees only one of the files at a
-// time, so that they drift apart unnoticed (golang/go#74142).
+// on.go (built with the tag msgpathcounters) and off.go (built without it) must export the same identifiers, signatures
+// and documentation. The compiler sees only one file at a time, so they could drift apart unnoticed (golang/go#74142).
 func TestOneAPI(t *testing.T) {
-	on, off := exported(t, "on.go"), exported(t, "off.go")
+	on, off := exportedAPI(t, "on.go"), exportedAPI(t, "off.go")
 	if len(off) < 10 {
 		t.Fatalf("off.go exports only %q", slices.Sorted(maps.Keys(off)))
 	}
@@ -31,9 +30,9 @@ func TestOneAPI(t *testing.T) {
 	}
 }
 
-// exported returns documentation and form of each exported declaration of a
-// file: types of parameters and results for a function, the kind for the rest.
-func exported(t *testing.T, file string) map[string]string {
+// exportedAPI maps each exported name in file to its documentation, followed by its signature for a function, or by its
+// keyword (const, type or var) otherwise.
+func exportedAPI(t *testing.T, file string) map[string]string {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 	if err != nil {
@@ -47,7 +46,7 @@ func exported(t *testing.T, file string) map[string]string {
 				found[receiver(t, d)+d.Name.Name] = d.Doc.Text() + signature(t, d.Type)
 			}
 		case *ast.GenDecl:
-			for _, name := range names(d) {
+			for _, name := range exportedNames(d) {
 				found[name] = d.Doc.Text() + d.Tok.String()
 			}
 		}
@@ -55,8 +54,7 @@ func exported(t *testing.T, file string) map[string]string {
 	return found
 }
 
-// names returns the exported names that d declares.
-func names(d *ast.GenDecl) (exported []string) {
+func exportedNames(d *ast.GenDecl) (exported []string) {
 	for _, s := range d.Specs {
 		var idents []*ast.Ident
 		switch s := s.(type) {
@@ -78,15 +76,15 @@ func receiver(t *testing.T, d *ast.FuncDecl) string {
 	if d.Recv == nil {
 		return ""
 	}
-	return strings.Join(types(t, d.Recv), "") + "."
+	return strings.Join(fieldTypes(t, d.Recv), "") + "."
 }
 
 func signature(t *testing.T, f *ast.FuncType) string {
-	return "(" + strings.Join(types(t, f.Params), ", ") + ") (" + strings.Join(types(t, f.Results), ", ") + ")"
+	return "(" + strings.Join(fieldTypes(t, f.Params), ", ") + ") (" + strings.Join(fieldTypes(t, f.Results), ", ") + ")"
 }
 
-// types returns the type of each parameter, whether named or not.
-func types(t *testing.T, list *ast.FieldList) (all []string) {
+// fieldTypes returns the type of each parameter, whether named or not.
+func fieldTypes(t *testing.T, list *ast.FieldList) (all []string) {
 	if list == nil {
 		return nil
 	}
@@ -100,7 +98,7 @@ func types(t *testing.T, list *ast.FieldList) (all []string) {
 	return all
 }
 
-// The production half must not pull anything into a binary.
+// A build without counters must not link any further package into a program.
 func TestOffImportsNothing(t *testing.T) {
 	for _, file := range []string{"off.go", "counters.go"} {
 		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)

@@ -35,7 +35,7 @@ func TestLabel(t *testing.T) {
 			t.Errorf("labels %s are left", got)
 		}
 	}
-	counters.Name(counters.Set{}, "nobody") // does nothing
+	counters.Name(counters.Set{}, "nobody") // naming the zero Set must not panic
 }
 
 func TestLabelDoesNotAllocate(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/msgpath/msgpath/counters"
 )
 
-// A production build carries nothing.
 func TestNoSize(t *testing.T) {
 	type node struct {
 		counters.Set
@@ -32,7 +31,7 @@ func TestNoSize(t *testing.T) {
 	}
 }
 
-// Names are not looked at: nothing may keep them in the binary.
+// Without counters, NewSite must accept even malformed and duplicate names. A check would keep the names in the binary.
 func TestNewSiteKeepsNothing(t *testing.T) {
 	counters.NewSite("no form")
 	counters.NewSite("counters_test.a")
@@ -41,7 +40,7 @@ func TestNewSiteKeepsNothing(t *testing.T) {
 	}
 }
 
-// The profiler labels of a program are neither replaced nor removed.
+// Without counters, Label and End must leave the program's own pprof labels in place.
 func TestLabelDoesNothing(t *testing.T) {
 	counters.Labelling(true)
 	defer counters.Labelling(false)

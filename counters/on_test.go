@@ -11,8 +11,7 @@ import (
 	"unsafe"
 )
 
-// withSites runs f with the declared sites put back afterwards.
-func withSites(f func()) {
+func withSitesRestored(f func()) {
 	before := slices.Clone(declaredSites.names)
 	defer func() { declaredSites.names = before }()
 	f()
@@ -33,7 +32,7 @@ func TestNewSiteRefusesNames(t *testing.T) {
 	for _, name := range []string{
 		"", ".", "site", "pkg.", ".site", "pkg.site.more", "pkg.a b", "pkg.a,b", "pkg.\"a\"", "pkg.a\n", "pkg.é", "?",
 	} {
-		withSites(func() {
+		withSitesRestored(func() {
 			got := panicOf(func() { NewSite(name) })
 			if !strings.Contains(got, fmt.Sprintf("%q", name)) || !strings.Contains(got, "package.site") {
 				t.Errorf("NewSite(%q): panic %q, want one that names it and the form", name, got)
@@ -41,7 +40,7 @@ func TestNewSiteRefusesNames(t *testing.T) {
 		})
 	}
 	for _, name := range []string{"relay.on_recv", "storesync/p2p.transfer", "a-b.Site2"} {
-		withSites(func() {
+		withSitesRestored(func() {
 			if got := panicOf(func() { NewSite(name) }); got != "" {
 				t.Errorf("NewSite(%q): panic %q", name, got)
 			}
@@ -50,7 +49,7 @@ func TestNewSiteRefusesNames(t *testing.T) {
 }
 
 func TestNewSiteRefusesDuplicates(t *testing.T) {
-	withSites(func() {
+	withSitesRestored(func() {
 		NewSite("on_test.same")
 		if got := panicOf(func() { NewSite("on_test.same") }); !strings.Contains(got, `"on_test.same": declared twice`) {
 			t.Errorf("panic %q", got)
@@ -62,7 +61,7 @@ func TestNewSiteRefusesDuplicates(t *testing.T) {
 }
 
 func TestNewSiteBound(t *testing.T) {
-	withSites(func() {
+	withSitesRestored(func() {
 		var last Site
 		for len(declaredSites.names) < maxSites-1 {
 			last = NewSite(fmt.Sprintf("on_test.site%d", len(declaredSites.names)))
@@ -104,7 +103,7 @@ func TestPackageOf(t *testing.T) {
 	}
 }
 
-// An event whose caller is gone has no line rather than one of the runtime.
+// "go Decode(...)" has no caller on its stack. Lines must report no source line for it, rather than one in the runtime.
 func TestLineOfAGoStatement(t *testing.T) {
 	set := New()
 	go Decode(set, Site{}, 1)

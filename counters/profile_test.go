@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// labelsHere returns what a profile of goroutines says of the labels of the test's
-// own, "" for none. No other test runs meanwhile.
+// labelsHere returns the calling goroutine's pprof labels, or "" if it has none. It looks for its own name in a
+// goroutine profile, so tests that call it must not run in parallel.
 func labelsHere(t *testing.T) string {
 	t.Helper()
 	var b strings.Builder
