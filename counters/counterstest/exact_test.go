@@ -14,18 +14,18 @@ var (
 	siteB = counters.NewSite("counterstest_test.b")
 )
 
-// A verdict records how a test would have ended.
-type verdict struct {
+// fakeTB records failures and skips instead of reporting them.
+type fakeTB struct {
 	testing.TB
 	failed, skipped, fatal string
 }
 
-func (v *verdict) Helper()                   {}
-func (v *verdict) Errorf(f string, a ...any) { v.failed = fmt.Sprintf(f, a...) }
-func (v *verdict) Skipf(f string, a ...any)  { v.skipped = fmt.Sprintf(f, a...) }
-func (v *verdict) Fatalf(f string, a ...any) { v.fatal = fmt.Sprintf(f, a...) }
+func (v *fakeTB) Helper()                   {}
+func (v *fakeTB) Errorf(f string, a ...any) { v.failed = fmt.Sprintf(f, a...) }
+func (v *fakeTB) Skipf(f string, a ...any)  { v.skipped = fmt.Sprintf(f, a...) }
+func (v *fakeTB) Fatalf(f string, a ...any) { v.fatal = fmt.Sprintf(f, a...) }
 
-func counted() counters.Set {
+func setWithCounts() counters.Set {
 	set := counters.New()
 	counters.Decode(set, siteA, 10)
 	counters.Decode(set, siteA, 10)
@@ -38,7 +38,7 @@ func TestExact(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		want map[string]counters.Counts
-		fail string // pattern, "" for none
+		fail string // regexp for the failure message, or "" if Exact must pass
 	}{
 		{"right", right, ""},
 		{
@@ -54,8 +54,8 @@ func TestExact(t *testing.T) {
 		{"nothing", nil, `decodes 2, want none`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var v verdict
-			counterstest.Exact(&v, counted(), tt.want)
+			var v fakeTB
+			counterstest.Exact(&v, setWithCounts(), tt.want)
 			if !counters.Enabled {
 				if v.skipped == "" || v.failed != "" {
 					t.Errorf("a build that does not count gives %+v, want a skip", v)
@@ -70,7 +70,7 @@ func TestExact(t *testing.T) {
 }
 
 func TestRequire(t *testing.T) {
-	var v verdict
+	var v fakeTB
 	counterstest.Require(&v)
 	if (v.fatal == "") != counters.Enabled || v.skipped != "" {
 		t.Errorf("verdict %+v in a build that counts: %v", v, counters.Enabled)

@@ -7,8 +7,7 @@ import (
 	"github.com/msgpath/msgpath/counters/counterstest"
 )
 
-// What [counterstest.Exact] prints when a handler decodes again what the
-// validator had decoded.
+// This shows what [counterstest.Exact] prints when a handler decodes messages that the validator has already decoded.
 func ExampleDiff() {
 	got := []counters.SiteCounts{
 		{Site: "relay.handler", Counts: counters.Counts{Decodes: 100, DecodedBytes: 6_500}},

@@ -24,8 +24,8 @@ func work(set counters.Set) {
 	counters.Copy(set, siteB, 7)
 }
 
-// workTimes returns all metrics of an operation that calls work n times.
-func workTimes(n float64) map[string]float64 {
+// wantMetrics returns all metrics of an operation that calls work n times.
+func wantMetrics(n float64) map[string]float64 {
 	return map[string]float64{
 		"decodes/op": 3 * n, "decoded-B/op": 30 * n, "copies/op": n, "copied-B/op": 7 * n,
 		"hashes/op": 0, "id-hashes/op": 0, "encodes/op": 0,
@@ -43,7 +43,6 @@ func workLoop(b *testing.B, sets ...counters.Set) {
 	}
 }
 
-// setBenchtime sets -benchtime until the test ends.
 func setBenchtime(t *testing.T, benchtime string) {
 	t.Helper()
 	before := flag.Lookup("test.benchtime").Value.String()
@@ -53,7 +52,6 @@ func setBenchtime(t *testing.T, benchtime string) {
 	}
 }
 
-// benchmark runs f for a -benchtime.
 func benchmark(t *testing.T, benchtime string, f func(*testing.B)) testing.BenchmarkResult {
 	t.Helper()
 	setBenchtime(t, benchtime)
@@ -64,8 +62,8 @@ func benchmark(t *testing.T, benchtime string, f func(*testing.B)) testing.Bench
 	return result
 }
 
-// requireMetrics requires exactly these metrics, however long f runs and however many trial runs that
-// takes. A build that does not count must report none.
+// requireMetrics checks that f reports exactly the metrics in want at several values of -benchtime, however many trial
+// runs package testing makes to choose b.N. In a build without counters, f must report none.
 func requireMetrics(t *testing.T, want map[string]float64, f func(*testing.B)) {
 	t.Helper()
 	if !counters.Enabled {
@@ -79,11 +77,11 @@ func requireMetrics(t *testing.T, want map[string]float64, f func(*testing.B)) {
 }
 
 func TestPerOp(t *testing.T) {
-	shared := counters.New() // all runs count in it
+	shared := counters.New() // keeps its counts across all cases and runs
 	for _, c := range []struct {
-		name  string
-		works float64 // calls of work that an operation is to have
-		f     func(*testing.B)
+		name      string
+		workPerOp float64 // expected calls of work per operation
+		f         func(*testing.B)
 	}{
 		{"set-up is left out", 1, func(b *testing.B) {
 			work(shared)
@@ -160,7 +158,7 @@ func TestPerOp(t *testing.T) {
 		{"a Set for each goroutine of RunParallel", 1, func(b *testing.B) {
 			const perProcessor = 4
 			b.SetParallelism(perProcessor)
-			// A goroutine that starts after the work would reset the timer, and b.N would grow to a billion.
+			// PerOp resets the timer. If a goroutine called it after the work was done, b.N would grow to a billion.
 			var started sync.WaitGroup
 			started.Add(perProcessor * runtime.GOMAXPROCS(0))
 			b.RunParallel(func(pb *testing.PB) {
@@ -174,20 +172,20 @@ func TestPerOp(t *testing.T) {
 			})
 		}},
 	} {
-		t.Run(c.name, func(t *testing.T) { requireMetrics(t, workTimes(c.works), c.f) })
+		t.Run(c.name, func(t *testing.T) { requireMetrics(t, wantMetrics(c.workPerOp), c.f) })
 	}
 }
 
 func TestPerOpWithLoop(t *testing.T) {
-	type looping interface{ Loop() bool } // B has the method from Go 1.24, which this module does not require
+	type looping interface{ Loop() bool } // B.Loop is new in Go 1.24, and this module supports older versions
 	if _, ok := testing.TB(new(testing.B)).(looping); !ok {
 		t.Skip("this version of Go has no b.Loop")
 	}
-	requireMetrics(t, workTimes(3), func(b *testing.B) {
+	requireMetrics(t, wantMetrics(3), func(b *testing.B) {
 		sender, receiver := counters.New(), counters.New()
-		warmedUp := counterstest.PerOp(b, sender)
+		reportWarmUp := counterstest.PerOp(b, sender)
 		work(sender)
-		warmedUp() // stops the timer, which b.Loop needs
+		reportWarmUp() // stops the timer; the next PerOp must restart it for b.Loop
 		defer counterstest.PerOp(b, sender)()
 		defer counterstest.PerOp(b, receiver)()
 		for testing.TB(b).(looping).Loop() {
@@ -198,9 +196,10 @@ func TestPerOpWithLoop(t *testing.T) {
 	})
 }
 
-// No reset deletes the metrics of the first report here.
+// A second report of a Set must zero the metrics that only the first report had. Both calls of PerOp precede the
+// reports here, so no b.ResetTimer deletes those metrics.
 func TestPerOpWithdrawsReplacedMetrics(t *testing.T) {
-	want := workTimes(1)
+	want := wantMetrics(1)
 	for _, unit := range []string{"hashed-B/op", "counterstest_test.a:hashes/op", "counterstest_test.a:hashed-B/op"} {
 		want[unit] = 0
 	}
@@ -223,7 +222,7 @@ func TestPerOpFailsWithoutReport(t *testing.T) {
 		f     func(*testing.B)
 	}{
 		{"defer without the last ()", true, func(b *testing.B) {
-			defer func() { counterstest.PerOp(b, first) }() // the same, in a form that linters accept
+			defer func() { counterstest.PerOp(b, first) }() // like "defer PerOp(b, first)", which linters reject
 			workLoop(b, first)
 		}},
 		{"one of two Sets", true, func(b *testing.B) {
@@ -255,7 +254,7 @@ func TestPerOpFailsWithoutReport(t *testing.T) {
 	}
 }
 
-// BenchmarkEarlyCleanup fails, so it runs only if the command line ends with its name.
+// BenchmarkEarlyCleanup fails on purpose, so it runs only if the command line ends with its name.
 func BenchmarkEarlyCleanup(b *testing.B) {
 	if flag.Arg(0) != b.Name() {
 		b.Skip("part of TestPerOpNamesOrderOfCleanups")
@@ -265,8 +264,9 @@ func BenchmarkEarlyCleanup(b *testing.B) {
 	report = counterstest.PerOp(b, counters.New())
 }
 
-// A cleanup may have to drain a worker before it reports, so defer is not always the remedy.
-// testing.Benchmark discards errors, so the benchmark runs in another process.
+// If a cleanup reports too late, the error must explain the order of cleanups. Advising defer is not enough, because a
+// cleanup may have to drain a worker before it reports. The benchmark runs in a subprocess, because testing.Benchmark
+// discards error messages.
 func TestPerOpNamesOrderOfCleanups(t *testing.T) {
 	const name, advice = "BenchmarkEarlyCleanup", "register the cleanup that calls it after PerOp"
 	out, err := exec.Command(os.Args[0], "-test.run=^$", "-test.bench="+name, "-test.benchtime=1x", name).CombinedOutput()
@@ -275,10 +275,10 @@ func TestPerOpNamesOrderOfCleanups(t *testing.T) {
 	}
 }
 
-// A budget takes its margin from the allocations of a short run, so those of the counters would hide a new one.
+// An allocation budget is derived from a short run. Allocations by the counters would inflate it and hide a regression.
 func TestPerOpAddsNoAllocations(t *testing.T) {
 	fewest := uint64(math.MaxUint64)
-	for range 5 { // the figure is of the whole process, so the runtime may add to it
+	for range 5 { // take the minimum, because MemBytes includes the runtime's own allocations
 		result := benchmark(t, "200x", func(b *testing.B) {
 			set := counters.New()
 			defer counterstest.PerOp(b, set)()
@@ -291,13 +291,13 @@ func TestPerOpAddsNoAllocations(t *testing.T) {
 	}
 }
 
-// A benchmark that has ended can be collected, together with its Sets.
+// PerOp must not keep a finished benchmark and its Sets from being garbage collected.
 func TestPerOpKeepsNothingAfterRun(t *testing.T) {
 	freed := make(chan struct{})
 	func() {
 		held := new([64]byte)
 		runtime.SetFinalizer(held, func(*[64]byte) { close(freed) })
-		benchmark(t, "1x", func(b *testing.B) { // b refers to this function, and so to held
+		benchmark(t, "1x", func(b *testing.B) { // held stays reachable through this closure as long as b does
 			defer counterstest.PerOp(b, counters.New())()
 			held[0]++
 		})
