@@ -140,9 +140,10 @@ func (m *model) requireDropped() {
 	}
 	known, files := listSegments(m, m.d)
 	empty, err := queryInts(m.Context(), m.d.reader, `SELECT number FROM segments s WHERE number > 0
-		AND NOT EXISTS (SELECT 1 FROM messages WHERE segment = s.number)
-		UNION SELECT number FROM partitions e WHERE NOT EXISTS (SELECT 1 FROM messages WHERE partition = e.number) AND number > 0`)
-	if err != nil || len(empty) > 2 || !slices.Equal(known, files) {
+		AND NOT EXISTS (SELECT 1 FROM messages WHERE segment = s.number) AND number < (SELECT max(number) FROM segments)
+		UNION SELECT number FROM partitions e WHERE NOT EXISTS (SELECT 1 FROM messages WHERE partition = e.number)
+		AND number < (SELECT max(number) FROM partitions)`)
+	if err != nil || len(empty) > 0 || !slices.Equal(known, files) {
 		m.Fatalf("segments %v, files %v, empty %v, %v", known, files, empty, err)
 	}
 }

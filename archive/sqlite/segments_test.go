@@ -298,6 +298,16 @@ func TestRolledBackPayloadsAreWrittenOver(t *testing.T) {
 	if _, err := d.Insert(t.Context(), rows); err == nil {
 		t.Fatal("no error")
 	}
+	// Payloads are written after the rows, so it takes a failed COMMIT to leave any in the segment.
+	_, err := d.writer.Exec(`PRAGMA foreign_keys = ON;
+		CREATE TABLE bad (id INTEGER PRIMARY KEY, parent REFERENCES bad DEFERRABLE INITIALLY DEFERRED);
+		CREATE TRIGGER fail AFTER INSERT ON messages WHEN NEW.timestamp = 99 BEGIN INSERT INTO bad VALUES (1, 2); END`)
+	must(t, err)
+	_, err = d.Insert(t.Context(), []archive.Row{archivetest.Numbered(99, 99, 20)})
+	requireError(t, err, "FOREIGN KEY")
+	if sizes, err := d.segmentDir.Sizes(); err != nil || sizes[1] != 20 {
+		t.Fatalf("segment sizes after the rollback: %v, %v, want 20 bytes", sizes, err)
+	}
 	rows = slices.Delete(rows, 3, 4)
 	mustInsert(t, d, rows)
 	requireNoneLost(t, name, rows)
@@ -435,7 +445,7 @@ func TestInsertsWaitForAFlush(t *testing.T) {
 	})
 }
 
-// A large batch starts at a block boundary, so that it can bypass the page cache; a small batch need not. After a crash
+// A large batch starts at a block boundary, so that it can bypass the page cache; a small batch does not. After a crash
 // both kinds are intact, and the bytes after the last payload are truncated.
 func TestLargeBatches(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
@@ -447,6 +457,10 @@ func TestLargeBatches(t *testing.T) {
 	mustInsert(t, d, rows[:1])
 	mustInsert(t, d, rows[1:12])
 	mustInsert(t, d, rows[12:13])
+	offsets, err := queryInts(t.Context(), d.reader, `SELECT "offset" FROM messages ORDER BY timestamp`)
+	if err != nil || offsets[1]%segments.Block != 0 || offsets[12]%segments.Block == 0 {
+		t.Errorf("offsets %v, %v, want row 1 at a block boundary, and row 12 not", offsets, err)
+	}
 	if fresh, err := d.Insert(t.Context(), rows[8:28]); err != nil || slices.Contains(fresh[5:], false) || slices.Contains(fresh[:5], true) {
 		t.Fatalf("rows of which some are there: %v, %v", fresh, err)
 	}
