@@ -115,10 +115,11 @@ func fuzzSession(t *testing.T, script []byte, changed Side, topics []string) {
 			t.Errorf("%d claims left, %+v", len(s.ledger.pendingSlots), stats)
 		}
 	}
-	all := storeOf(0, 60)
-	for _, id := range slices.Concat(sa.accepted(), sb.accepted()) {
-		if all.messages[id] == nil {
-			t.Errorf("accepted %s, which nobody has (%v, %v)", id, began.err, answered.err)
+	for store, lacked := range map[*memStore]*memStore{sa: storeOf(40, 60), sb: storeOf(0, 20)} {
+		for _, id := range store.accepted() {
+			if lacked.messages[id] == nil {
+				t.Errorf("accepted %s, which is not a missing message (%v, %v)", id, began.err, answered.err)
+			}
 		}
 	}
 }

@@ -89,6 +89,10 @@ func TestRunSyncs(t *testing.T) {
 	if got := a.Stats().Sessions[Began]; got[Partial] != 2 || got[Completed] == 0 {
 		t.Errorf("sessions %v", got)
 	}
+	// choosePeer repeats the last peer only if no other is eligible.
+	if next, _ := a.choosePeer(b.host.ID(), nil); next != b.host.ID() {
+		t.Errorf("chose %v, want the peer that is not shunned", next)
+	}
 }
 
 // A round alternates between peers, so a slow peer that always has more messages cannot starve the others. The round
