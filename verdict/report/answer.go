@@ -15,6 +15,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 	"github.com/msgpath/msgpath/verdict/inbox"
+	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
 
 // answer is the top section of the page: the verdict, what caused it, and what passed.
@@ -357,7 +358,7 @@ func leadText(run *verdict.Index) string {
 	subject := "In " + most.Name() + ", the code"
 	switch {
 	case most.Path == "":
-	case most.Scenario == macroBaseline.Scenario && isOwnRelay(run, most.Series):
+	case most.Scenario == macroBaseline.Scenario && paths.IsOwnRelay(sitesOf(run, most.Series)):
 		subject = "Between two nodes, the " + most.Path + " path"
 	default:
 		subject = "In " + most.Scenario + ", the " + most.Path + " path"
