@@ -25,4 +25,14 @@
 //
 // Before adding a special case for some kind of noise, consider the rules in repeats.go. They measure noise by
 // repeating runs, whereas a special case has to guess its size.
+//
+// # Bytes in short runs
+//
+// A short run may only approximate the workload's mix of message sizes, and sites.csv does not record that mix. If
+// sites.csv is compared with a run of another length, a run of n messages can therefore add 300/n % to the tolerance
+// for bytes, unless n is a multiple of 100.
+//
+// The lock of a bench.csv or of go test output allows 2 % more bytes than the largest of its runs. The lock of a CSV
+// also allows up to 500 B per message for the rounding of its run. It can still fail unchanged code if the publisher or
+// the receiver decodes or hashes less than 0.25 MB in a run.
 package rule
