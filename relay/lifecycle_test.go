@@ -94,8 +94,8 @@ func TestRunCannotJoin(t *testing.T) {
 	n := unstarted(t, p2ptest.Host(t), Options{})
 	n.opts.Topics = []string{topicA, topicA} // set after New, which would refuse the duplicate
 	err := n.Run(t.Context())
-	if !errors.Is(err, ErrJoined) {
-		t.Errorf("run: %v", err)
+	if !errors.Is(err, ErrJoined) || !strings.Contains(err.Error(), topicA) {
+		t.Errorf("run: %v, want ErrJoined with the topic's name", err)
 	}
 	select {
 	case <-n.Ready():

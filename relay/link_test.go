@@ -212,13 +212,19 @@ func TestStreamIsReplaced(t *testing.T) {
 // A plain gossipsub peer forgets the node's topics when the peer's own stream fails. So the node sends them again when
 // the peer opens a new stream.
 func TestPeerBeginsAnew(t *testing.T) {
-	n := start(t, Options{})
-	l := listen(t, n)
-	l.graft(topicA)
-	n.waitMesh(topicA, 1)
-	_ = l.stream.Reset()
-	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
-	l.awaitTopics()
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{})
+		l := listen(t, n)
+		l.graft(topicA)
+		n.waitMesh(topicA, 1)
+		time.Sleep(time.Second)
+		for len(l.rpcs) > 0 { // discard the topics that were sent in answer to the first stream
+			<-l.rpcs
+		}
+		_ = l.stream.Reset()
+		dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+		l.awaitTopics()
+	})
 }
 
 // If gossipsub has forgotten the topics of a connected peer, the node resets the peer's stream, so that the peer

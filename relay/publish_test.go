@@ -86,6 +86,10 @@ func TestPublishBytesRestores(t *testing.T) {
 		n := start(t, Options{Path: path, AllowNoPeers: true, Store: count(&stored), Restore: count(&restored)})
 		r = n.Relay
 		n.publish(topicA, sample(0, 8))
+		n.passed.wait(t, "deliveries", 1)
+		if restored.Load() != 0 {
+			t.Errorf("%v: a message from Publish went to Restore", path)
+		}
 		if _, err := n.PublishBytes(t.Context(), topicA, encode(t, sample(1, 8))); err != nil {
 			t.Fatal(err)
 		}
