@@ -14,11 +14,11 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// Anybody can get a certificate from a system root, so without a named root verify-ca must check the host name too.
+// Anybody can get a certificate from a public CA, so without sslrootcert, verify-ca must check the host name too.
 func TestCertificateOfAnotherHost(t *testing.T) {
 	u, root := serveTLS(t)
-	t.Setenv("SSL_CERT_FILE", root) // read once in a process, so no other test may use the system's roots
-	t.Setenv("HOME", t.TempDir())   // without .postgresql/root.crt
+	t.Setenv("SSL_CERT_FILE", root) // Go reads this once, so no other test may use the system's roots
+	t.Setenv("HOME", t.TempDir())   // hides ~/.postgresql/root.crt
 	t.Setenv("PGSSLROOTCERT", "")
 	u.RawQuery = "sslmode=verify-ca"
 	open(t, u.String())

@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// The server synchronises nothing.
+// The test server runs with fsync off.
 func BenchmarkDatabase(b *testing.B) {
 	archivetest.Benchmark(b, func(b *testing.B) archive.Backend { return open(b, postgrestest.Database(b)) })
 }

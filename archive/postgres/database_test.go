@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(postgrestest.Main(m)) }
 
-// open opens the database at url until t ends.
+// open opens the database at url, and closes it when t ends.
 func open(t testing.TB, url string) *postgres.Database {
 	t.Helper()
 	return openWith(t, postgres.Options{}, url)

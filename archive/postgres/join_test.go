@@ -19,10 +19,11 @@ var (
 	keepAll = archive.Retention{}
 	keepTwo = archive.Retention{Count: 2}
 
-	// brisk renews a claim every 100 ms, and holds off for 500 ms.
-	brisk = postgres.Options{Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
-	// sluggish renews a claim only when MayPrune is called, and holds off for longer than a test.
-	sluggish = postgres.Options{Timeout: 10 * time.Hour, Logger: brisk.Logger}
+	// A node announces its retention to the others with a claim. fastRenew renews the claim every 100 ms, and gives
+	// a disconnected node a grace period of 500 ms before pruning.
+	fastRenew = postgres.Options{Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
+	// With slowRenew, only MayPrune renews the claim, and the grace period outlasts the test.
+	slowRenew = postgres.Options{Timeout: 10 * time.Hour, Logger: fastRenew.Logger}
 )
 
 func must(t *testing.T, err error) {
@@ -41,13 +42,13 @@ func requireError(t *testing.T, err error, parts ...string) {
 	}
 }
 
-// node is a database that has joined, and the archive that prunes it.
+// node is a Database on which Join was called, and the Archive that prunes it.
 type node struct {
 	*postgres.Database
 	archive *archive.Archive
 }
 
-func joined(t *testing.T, o postgres.Options, url string, r archive.Retention) node {
+func joinNode(t *testing.T, o postgres.Options, url string, r archive.Retention) node {
 	t.Helper()
 	d := openWith(t, o, url)
 	must(t, d.Join(t.Context(), message.Blake3, r))
@@ -61,14 +62,14 @@ func (n node) fill(t *testing.T) {
 	(<-insert(t.Context(), n.Database, rows(0, 10))).requireFresh(t, 10)
 }
 
-func (n node) requireHeldOff(t *testing.T) {
+func (n node) requirePruneWaits(t *testing.T) {
 	t.Helper()
 	if wait, err := n.MayPrune(t.Context()); err != nil || wait <= 0 {
 		t.Fatalf("may prune after %v, %v, want to wait", wait, err)
 	}
 }
 
-// cutClaims ends the sessions that hold claims, as the end of their processes does.
+// cutClaims terminates the sessions that hold claims, as if their nodes were killed.
 func cutClaims(t *testing.T, url string) {
 	t.Helper()
 	const holders = ` FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
@@ -82,14 +83,14 @@ func cutClaims(t *testing.T, url string) {
 func TestHashIsRecorded(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
-	must(t, joined(t, sluggish, url, keepAll).Close())
+	must(t, joinNode(t, slowRenew, url, keepAll).Close())
 	d := open(t, url)
 	requireError(t, d.Join(t.Context(), message.WakuSHA256, keepAll), "--hash blake3, not waku-sha256", "DELETE FROM messages_settings")
 	exec(t, connect(t, url), "DELETE FROM messages_settings")
 	must(t, d.Join(t.Context(), message.WakuSHA256, keepAll))
 }
 
-// Messages of an earlier release decide, and a node that they refuse records nothing.
+// Earlier releases recorded no hash algorithm, so Join infers it from the messages. A refused Join records none.
 func TestHashIsInferred(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
@@ -99,20 +100,20 @@ func TestHashIsInferred(t *testing.T) {
 	must(t, d.Join(t.Context(), message.Blake3, keepAll))
 }
 
-// slowInsertsSQL makes the transactions of nodes that join overlap.
+// slowInsertsSQL makes the transactions of concurrent Join calls overlap.
 const slowInsertsSQL = `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.05); RETURN NULL; END';
 	CREATE TRIGGER slow AFTER INSERT ON messages_claims FOR EACH ROW EXECUTE FUNCTION slow();
 	CREATE TRIGGER slow AFTER INSERT ON messages_settings FOR EACH ROW EXECUTE FUNCTION slow()`
 
-// Of nodes that start at once on a new database and disagree, those of exactly one opinion run.
+// If two groups of nodes with conflicting settings join a new database at once, exactly one group succeeds.
 func TestJoinTogether(t *testing.T) {
 	hashes := [2]message.Algorithm{message.Blake3, message.WakuSHA256}
 	for name, join := range map[string]func(*testing.T, *postgres.Database, int) error{
-		"--hash": func(t *testing.T, d *postgres.Database, side int) error {
-			return d.Join(t.Context(), hashes[side], keepAll)
+		"--hash": func(t *testing.T, d *postgres.Database, group int) error {
+			return d.Join(t.Context(), hashes[group], keepAll)
 		},
-		"--retain-count": func(t *testing.T, d *postgres.Database, side int) error {
-			return d.Join(t.Context(), message.Blake3, archive.Retention{Count: int64(side)})
+		"--retain-count": func(t *testing.T, d *postgres.Database, group int) error {
+			return d.Join(t.Context(), message.Blake3, archive.Retention{Count: int64(group)})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -156,18 +157,18 @@ func TestRetentionConflict(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := postgrestest.Database(t)
-			first := joined(t, sluggish, url, c.first)
-			c.first.Interval = time.Hour // which changes nothing about what is kept
-			peer := joined(t, sluggish, url, c.first)
+			first := joinNode(t, slowRenew, url, c.first)
+			c.first.Interval = time.Hour // a different Interval is no conflict
+			peer := joinNode(t, slowRenew, url, c.first)
 			must(t, first.Close())
 			second := openWith(t, postgres.Options{Timeout: 3 * time.Second}, url)
 			err := second.Join(t.Context(), message.Blake3, c.second)
 			requireError(t, err, c.want...)
-			if wait, own := peer.MayPrune(t.Context()); !errors.Is(err, postgres.ErrRetention) || wait != 0 || own != nil {
-				t.Fatalf("refused with %v; the running node may prune after %v, %v", err, wait, own)
+			if wait, peerErr := peer.MayPrune(t.Context()); !errors.Is(err, postgres.ErrRetention) || wait != 0 || peerErr != nil {
+				t.Fatalf("refused with %v; the running node may prune after %v, %v", err, wait, peerErr)
 			}
 
-			// Once all have stopped, the new retention applies at once.
+			// Once the old nodes have stopped, the new retention applies at once.
 			must(t, peer.Close())
 			must(t, second.Join(t.Context(), message.Blake3, c.second))
 			if wait, err := second.MayPrune(t.Context()); wait != 0 || err != nil {
@@ -177,22 +178,22 @@ func TestRetentionConflict(t *testing.T) {
 	}
 }
 
-// A node starts with a new retention after its predecessor ended without a word, and prunes soon.
+// After a node crashes, one with another retention can join, and prunes after the grace period.
 func TestRetentionAfterACrash(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, string){
 		"killed": cutClaims,
-		"vanished": func(t *testing.T, url string) { // its session stays, and its lease has passed
+		"vanished": func(t *testing.T, url string) { // the session stays open, but the lease expires
 			exec(t, connect(t, url), "UPDATE messages_claims SET lease = '0s'")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := postgrestest.Database(t)
-			joined(t, sluggish, url, keepAll).fill(t)
+			joinNode(t, slowRenew, url, keepAll).fill(t)
 			end(t, url)
 			began := time.Now()
-			o := postgres.Options{Timeout: 6 * time.Second, Logger: brisk.Logger} // its statements must outlast a pause of the machine
-			next := joined(t, o, url, keepTwo)
+			o := postgres.Options{Timeout: 6 * time.Second, Logger: fastRenew.Logger} // long, for loaded machines
+			next := joinNode(t, o, url, keepTwo)
 			must(t, next.archive.Prune(t.Context()))
 			if took := time.Since(began); took < o.Timeout/2 {
 				t.Errorf("pruned after %v, before the other node could return", took)
@@ -203,16 +204,16 @@ func TestRetentionAfterACrash(t *testing.T) {
 	}
 }
 
-// A node starts in the moment in which a running one has lost its connection. It deletes nothing, and
-// is not ready once the other is back.
+// A node with another retention joins while the first is disconnected. The new node must delete nothing, and its
+// Ready must fail once the first reconnects.
 func TestClaimReturns(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
-	first := joined(t, sluggish, url, keepAll)
+	first := joinNode(t, slowRenew, url, keepAll)
 	first.fill(t)
 	cutClaims(t, url)
-	second := joined(t, sluggish, url, keepTwo)
-	second.requireHeldOff(t)
+	second := joinNode(t, slowRenew, url, keepTwo)
+	second.requirePruneWaits(t)
 
 	_, err := first.MayPrune(t.Context())
 	requireError(t, err, "--retain-count 2")
@@ -227,29 +228,29 @@ func TestClaimReturns(t *testing.T) {
 	requireSize(t, second.Database, 2)
 }
 
-// A node renews its claim by itself after a restart of the server, and prunes nothing meanwhile.
+// A node prunes nothing while the server is down, and renews its claim by itself afterwards.
 func TestClaimAfterARestart(t *testing.T) {
 	t.Parallel()
-	server, log := postgrestest.Start(t), make(records, 100)
-	first := joined(t, postgres.Options{Timeout: 2 * time.Second, Logger: slog.New(log)}, server.URL(), keepTwo)
-	must(t, first.archive.Prune(t.Context())) // the first pass begins with the recount
+	server, log := postgrestest.Start(t), make(logChan, 100)
+	first := joinNode(t, postgres.Options{Timeout: 2 * time.Second, Logger: slog.New(log)}, server.URL(), keepTwo)
+	must(t, first.archive.Prune(t.Context())) // finish the initial row count while the server is up
 	must(t, server.Stop())
 	log.await(t, "archive cannot renew its retention claim, and deletes nothing meanwhile")
 	requireError(t, first.archive.Prune(t.Context()), "renew claim")
 	must(t, server.Start(t.Context()))
 	log.await(t, "archive has its retention claim again")
-	requireError(t, openWith(t, brisk, server.URL()).Join(t.Context(), message.Blake3, keepAll), "--retain-count 2")
+	requireError(t, openWith(t, fastRenew, server.URL()).Join(t.Context(), message.Blake3, keepAll), "--retain-count 2")
 }
 
-// After a start of the server, a node that ran before has its whole lease to return.
+// After a server restart, pruning waits a whole lease for other nodes to reconnect, not just the grace period.
 func TestClaimIsAwaitedAfterARestart(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
-	joined(t, sluggish, url, keepAll)
+	joinNode(t, slowRenew, url, keepAll)
 	cutClaims(t, url)
 	exec(t, connect(t, url), "UPDATE messages_claims SET renewed = pg_postmaster_start_time() - interval '1s'")
-	second := joined(t, brisk, url, keepTwo)
-	ctx, cancel := context.WithTimeout(t.Context(), brisk.Timeout) // twice the grace period
+	second := joinNode(t, fastRenew, url, keepTwo)
+	ctx, cancel := context.WithTimeout(t.Context(), fastRenew.Timeout) // twice the grace period
 	defer cancel()
 	if err := second.archive.Prune(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("prune: %v, want that it waits", err)
@@ -262,7 +263,7 @@ func TestReadOnlyClaimsNothing(t *testing.T) {
 	d := open(t, url)
 	must(t, openWith(t, postgres.Options{ReadOnly: true}, url).Join(t.Context(), message.WakuSHA256, keepTwo))
 	must(t, d.Join(t.Context(), message.Blake3, keepAll))
-	joined(t, postgres.Options{ReadOnly: true}, url, keepTwo)
+	joinNode(t, postgres.Options{ReadOnly: true}, url, keepTwo)
 }
 
 // Advisory locks belong to the database, but each schema has an archive of its own.
@@ -270,6 +271,6 @@ func TestSchemasDoNotConflict(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
 	exec(t, connect(t, url), "CREATE SCHEMA other")
-	joined(t, sluggish, url, keepAll)
+	joinNode(t, slowRenew, url, keepAll)
 	must(t, open(t, url+"&search_path=other").Join(t.Context(), message.WakuSHA256, keepTwo))
 }

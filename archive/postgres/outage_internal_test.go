@@ -17,7 +17,7 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// Once the server has been away for longer than patience, an insert has one attempt.
+// Once an outage has outlasted Options.Patience, inserts are not retried.
 func TestOneAttemptAfterPatience(t *testing.T) {
 	server := postgrestest.Start(t)
 	d, err := Options{Logger: slog.New(slog.DiscardHandler)}.Open(t.Context(), server.URL())
@@ -37,13 +37,12 @@ func TestOneAttemptAfterPatience(t *testing.T) {
 	}
 }
 
-// An insert that its caller ends tells neither that the server is away nor that it is
-// back.
+// A canceled insert says nothing about the server, so it must not change the result of Ready.
 func TestEndedInsertTellsNothing(t *testing.T) {
-	d := filled(t, 0)
+	d := openFilled(t, 0)
 	d.options.Logger = slog.New(slog.DiscardHandler)
-	for _, why := range []error{nil, io.EOF} {
-		d.outage.lastErr = why
+	for _, lastErr := range []error{nil, io.EOF} {
+		d.outage.lastErr = lastErr
 		holder, err := d.queryPool.Begin(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -63,8 +62,8 @@ func TestEndedInsertTellsNothing(t *testing.T) {
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Errorf("insert: %v, want it canceled", err)
 		}
-		if got := d.Ready(); !errors.Is(got, why) {
-			t.Errorf("ready: %v, was %v before", got, why)
+		if got := d.Ready(); !errors.Is(got, lastErr) {
+			t.Errorf("ready: %v, was %v before", got, lastErr)
 		}
 		if err := holder.Rollback(t.Context()); err != nil {
 			t.Fatal(err)
@@ -72,7 +71,7 @@ func TestEndedInsertTellsNothing(t *testing.T) {
 	}
 }
 
-// Which errors are transient is decided by the SQLSTATE, whatever the text says.
+// The SQLSTATE, not the text, decides whether a server error is transient.
 func TestTransientErrors(t *testing.T) {
 	state := func(code string) error {
 		return fmt.Errorf("x: %w", &pgconn.PgError{Code: code, Message: "terminating connection"})

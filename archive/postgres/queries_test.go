@@ -32,12 +32,12 @@ func opened(t testing.TB, o Options, url string) *Database {
 	return d
 }
 
-// Queries that never end have every connection, and 24 clients wait behind them. The archive stores and
-// applies its retention all the same. Afterwards each client gets its answer.
+// The archive must keep storing and pruning while long queries hold all reader connections and 24 clients wait for
+// one. Afterwards each client gets its answer.
 func TestQueriesForRareTopics(t *testing.T) {
 	const messages, size, retained = 200, 5000, 50 * 5000
 	d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // expires only if the test hangs
 	defer cancel()
 	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Bytes: retained, Age: time.Hour}, PruneAfter: make(chan struct{})})
 	noError(t, err)
@@ -77,7 +77,7 @@ func TestQueriesForRareTopics(t *testing.T) {
 	}
 }
 
-// The cost must not depend on what the planner knows about the topics.
+// A query's cost must not grow with the archive, with or without planner statistics.
 func TestQueryCostsItsPage(t *testing.T) {
 	for name, prepare := range map[string]string{"without statistics": "", "with statistics": "ANALYZE messages"} {
 		t.Run(name, func(t *testing.T) {
@@ -116,7 +116,7 @@ func BenchmarkTopics(b *testing.B) {
 	topictest.Benchmark(b, func() archive.Backend { return opened(b, Options{}, postgrestest.Database(b)) })
 }
 
-// PgBouncer, with its default settings but for the mode, refuses most startup parameters.
+// The backend must work through PgBouncer in session mode, which by default refuses most startup parameters.
 func TestSessionPooler(t *testing.T) {
 	direct := postgrestest.Database(t)
 	_, err := opened(t, Options{}, direct).writePool.Exec(t.Context(), "CREATE SCHEMA other")
@@ -140,7 +140,7 @@ func TestSessionPooler(t *testing.T) {
 	}
 }
 
-// A migration that begins again during a dump waits for it without holding up the running nodes.
+// A restarted index migration waits for a dump's table lock, but must not block inserts meanwhile.
 func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
 	url := postgrestest.Database(t)
 	running := opened(t, Options{}, url)
@@ -166,12 +166,12 @@ func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
 			t.Fatalf("the migration did not wait: %v", <-migrated)
 		}
 	}
-	_, err = running.writePool.Exec(t.Context(), "DO $$ BEGIN LOCK messages IN ROW EXCLUSIVE MODE NOWAIT; END $$") // as an insert does
+	_, err = running.writePool.Exec(t.Context(), "DO $$ BEGIN LOCK messages IN ROW EXCLUSIVE MODE NOWAIT; END $$") // an insert's lock
 	noError(t, err)
 	noError(t, dump.Rollback(t.Context()))
 	noError(t, <-migrated)
 
-	// A new archive earlier on the search path leaves this one's index alone.
+	// Creating an archive earlier on the search path must not drop the existing archive's index.
 	_, err = running.writePool.Exec(t.Context(), "CREATE SCHEMA other")
 	noError(t, err)
 	opened(t, Options{}, url+"&search_path=other,public")

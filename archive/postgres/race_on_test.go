@@ -4,8 +4,8 @@ package postgres
 
 import "flag"
 
-// Random cases, most of them of one goroutine, are for runs without the race
-// detector: to it a few show no less than a hundred do. -rapid.checks overrides this.
+// Most random cases use one goroutine, so ten show the race detector as much as a hundred. The flag -rapid.checks
+// overrides this.
 func init() {
 	if err := flag.Set("rapid.checks", "10"); err != nil {
 		panic(err)

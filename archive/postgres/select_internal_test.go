@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// filled returns a database with n rows whose statistics are known.
-func filled(t *testing.T, n int) *Database {
+// openFilled returns a database with n rows and current planner statistics.
+func openFilled(t *testing.T, n int) *Database {
 	t.Helper()
 	d, err := Open(t.Context(), postgrestest.Database(t))
 	if err != nil {
@@ -33,9 +33,9 @@ func filled(t *testing.T, n int) *Database {
 	return d
 }
 
-// Each selection goes by an index; one without data reads nothing else.
+// Each selection uses an index. Without Data, it reads only the index.
 func TestPlans(t *testing.T) {
-	d := filled(t, 5000)
+	d := openFilled(t, 5000)
 	key := &message.Key{Timestamp: 2500}
 	for name, c := range map[string]struct {
 		s    archive.Selection
@@ -81,9 +81,9 @@ func plan(t *testing.T, d *Database, query string, args ...any) string {
 	return strings.Join(lines, "\n")
 }
 
-// The bounds of connections, and what the server is told of each.
+// The pools must limit their connections, and set the application name and timeouts.
 func TestConnections(t *testing.T) {
-	d := filled(t, 1)
+	d := openFilled(t, 1)
 	if w, r := d.writePool.Config().MaxConns, d.queryPool.Config().MaxConns; w != 1 || r != DefaultReaders {
 		t.Errorf("%d and %d connections, want 1 and %d", w, r, DefaultReaders)
 	}
