@@ -41,8 +41,7 @@ func earlierArchive(t *testing.T, file, downgrade string) archive.Size {
 	return size
 }
 
-// startWithLimit opens a file as a node with a retention by size does, inserts rows, and returns how many
-// messages the retention leaves.
+// startWithLimit opens file, inserts rows, prunes it to limit bytes, and returns how many messages remain.
 func startWithLimit(t *testing.T, file string, limit int64, rows []archive.Row) int64 {
 	t.Helper()
 	d := openFile(t, Options{RetainBytes: limit}, file)
@@ -80,6 +79,7 @@ func TestFullArchiveSurvivesItsMigration(t *testing.T) {
 	}
 }
 
+// An allowance is the growth caused by a migration, which Size does not count.
 func TestAllowanceShrinksWithTheArchive(t *testing.T) {
 	a := allowance{before: 3000, after: 4000}
 	for bytes, want := range map[int64]int64{0: 0, 400: 300, 3999: 2999, 4000: 3000, 1e6: 1e6 - 1000} {

@@ -35,8 +35,8 @@ func requireIntact(t *testing.T, d *Database) (keys map[message.Key]bool) {
 	return keys
 }
 
-// Backup runs while messages are inserted and the oldest are deleted, with their segments. Each copy must have every
-// message that was stored when the backup began and is not yet deleted, and must accept inserts.
+// Backup runs during inserts and deletes, which remove whole segments (payload files). Each copy must accept inserts,
+// and have every message that was stored before the backup and not deleted during it.
 func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel()
 	const copies, batch, kept = 8, 8, 400

@@ -12,7 +12,7 @@ import (
 )
 
 // After a failed write, the page cache may hold payloads that are not on the disk. So Open must drop a segment from the
-// cache before it verifies the latest payloads. The test watches a part that Open does not read back in.
+// cache before it verifies the latest payloads. The test checks the first payload, which Open does not reread.
 func TestOpenReadsTheDisk(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	rows := []archive.Row{archivetest.Numbered(1, 1, 4<<20), archivetest.Numbered(2, 2, 10_000)}
@@ -58,7 +58,7 @@ func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	reader := beginReader(t, d) // or Open would empty the log, and rewrite its beginning
+	reader := beginReader(t, d) // keeps Open from restarting the WAL and rewriting its start
 	defer func() { _ = reader.Rollback() }()
 	for i := range 2 { // Open reads only pages of the second batch, far from the log's start
 		var rows []archive.Row

@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// An archive names its files by their real paths, and the temporary directory of macOS is behind a link.
+	// Tests compare paths in which Open has resolved symlinks, and on macOS TMPDIR contains one.
 	if dir, err := filepath.EvalSymlinks(os.TempDir()); err == nil {
 		os.Setenv("TMPDIR", dir)
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// tinyLimits makes a segment hold one to three payloads of tinyRows.
+// tinyLimits makes a segment (payload file) hold one to three payloads of tinyRows.
 var tinyLimits = Options{inlineBytes: 1, segmentBytes: 20, partitionRows: 3}
 
 func mustDelete(t *testing.T, d *Database, rows []archive.Row) {
@@ -155,7 +155,7 @@ func TestLostRowsLeaveNothing(t *testing.T) {
 	requireHolds(t, d, []archive.Row{rows[0], rows[5]})
 }
 
-// Open removes the segment files that a process leaves if it is killed between a delete and their removal.
+// A process may be killed after it deletes rows but before it removes their segment files. Open removes these files.
 func TestOrphansAreRemoved(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, tinyLimits, name)
@@ -331,7 +331,7 @@ func TestRowsDeletedUnderAReader(t *testing.T) {
 	}
 }
 
-// Select returns a full page even if a row of the page is deleted during each of its attempts.
+// Select retries if a row is deleted while it reads. It must return Limit rows even if that happens on every attempt.
 func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 	for _, name := range []string{Memory, "file"} {
 		for _, descending := range []bool{false, true} {

@@ -44,7 +44,7 @@ func requireWithinRetention(t *testing.T, limit int64, maxRatio float64, payload
 					t.Errorf("%.3f times the limit was on the disk, want at most %v", used, maxRatio)
 				}
 				if size >= InlineBytes {
-					log += 1. / 16 // a segment
+					log += 1. / 16 // add the size limit of one segment
 				}
 				if limit == 100<<20 && log > 1./8 {
 					t.Errorf("the log and a segment took %.3f of the limit, want at most an eighth", log)

@@ -80,8 +80,8 @@ func TestReopenedFileHasEverything(t *testing.T) {
 	}
 }
 
-// A copy of an open archive's file, WAL and payloads is what a killed process leaves. It opens with all committed rows.
-// Without the payloads Open fails but deletes no row, so the copy works once they are added.
+// Copying an open archive simulates a killed process. The copy must have all committed rows. If its payload folder is
+// missing, Open must fail without deleting rows, so that the copy works once the folder is added.
 func TestCopyOfAnOpenFileHasWhatWasCommitted(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := open(t, name)

@@ -38,7 +38,7 @@ func TestFlippedBits(t *testing.T) {
 			t.Fatal(err)
 		}
 		file[at] ^= bit
-		if failure := useDamaged(t, name, rows, want); failure != "" {
+		if failure := readAndDeleteAll(t, name, rows, want); failure != "" {
 			failed[failure]++
 		}
 	}
@@ -62,13 +62,13 @@ func TestDeleteEndsIfRowsAreOutOfOrder(t *testing.T) {
 	if err := os.WriteFile(name, file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if failure := useDamaged(t, name, rows, want); !strings.HasPrefix(failure, "messages cannot be deleted") ||
+	if failure := readAndDeleteAll(t, name, rows, want); !strings.HasPrefix(failure, "messages cannot be deleted") ||
 		!strings.Contains(failure, "malformed") {
 		t.Errorf("got %q, want Delete to report the corruption", failure)
 	}
 }
 
-// offsetOfRowid finds a rowid of two bytes, from 128 to 16,383, in the leaves of a file's tables. The layout is in
+// offsetOfRowid searches the table leaf pages of file for rowid, which must be a two-byte varint (128 to 16,383). See
 // https://sqlite.org/fileformat.html#b_tree_pages.
 func offsetOfRowid(t *testing.T, file []byte, rowid int) int {
 	const tableLeaf, headerBytes = 13, 8
@@ -113,8 +113,8 @@ func fileToDamage(t *testing.T) (name string, file []byte, rows []archive.Row, w
 	return name, file, rows, want
 }
 
-// useDamaged reads and then deletes all messages of a damaged file. It returns what failed, or "".
-func useDamaged(t *testing.T, name string, rows []archive.Row, want map[message.Hash]*pb.WakuMessage) string {
+// readAndDeleteAll reads and then deletes all messages of a damaged file. It returns what failed, or "".
+func readAndDeleteAll(t *testing.T, name string, rows []archive.Row, want map[message.Hash]*pb.WakuMessage) string {
 	d, err := Options{Logger: slog.New(slog.DiscardHandler)}.Open(t.Context(), name)
 	if err != nil {
 		return "it cannot be opened"

@@ -40,9 +40,9 @@ func fifoSegment(t *testing.T, folder, segment string) (name string) {
 	return name
 }
 
-// openFIFO opens a named pipe for reading, which blocks until Append opens it too. It fails the test if the insert
-// sends an error on end first.
-func openFIFO(t *testing.T, name string, end chan error) {
+// openFIFO opens a named pipe for reading, which blocks until Append opens it too. It fails the test if an error
+// arrives first on insertErr.
+func openFIFO(t *testing.T, name string, insertErr chan error) {
 	t.Helper()
 	opened := make(chan error, 1)
 	go func() {
@@ -55,11 +55,11 @@ func openFIFO(t *testing.T, name string, end chan error) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	case err := <-end:
+	case err := <-insertErr:
 		if err != nil {
 			t.Fatalf("the insert ended: %v", err)
 		}
-		end <- err // the insert has already succeeded; leave its result for the caller
+		insertErr <- err // the insert has already succeeded; leave its result for the caller
 		if err := <-opened; err != nil {
 			t.Fatal(err)
 		}
@@ -82,16 +82,16 @@ func TestCancelledInsertKeepsTheLock(t *testing.T) {
 		rows = append(rows, archivetest.NewRow(archivetest.Topic, m))
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	end := make(chan error, 1)
-	go func() { _, err := d.Insert(ctx, rows); end <- err }()
+	insertErr := make(chan error, 1)
+	go func() { _, err := d.Insert(ctx, rows); insertErr <- err }()
 
-	openFIFO(t, first, end) // Append has begun
+	openFIFO(t, first, insertErr) // Append has begun
 	cancel()
 	if err := tryWriteLock(t, name); err == nil || !strings.Contains(err.Error(), "locked") {
 		t.Errorf("another got the lock: %v", err)
 	}
-	openFIFO(t, second, end)
-	if err := <-end; err != nil {
+	openFIFO(t, second, insertErr)
+	if err := <-insertErr; err != nil {
 		t.Errorf("insert: %v", err)
 	}
 	if err := tryWriteLock(t, name); err != nil {
@@ -211,7 +211,7 @@ func TestCheckpointBesideAnother(t *testing.T) {
 	reader := beginReader(t, d)
 	end := make(chan error, 1)
 	go func() { end <- other.Checkpoint(t.Context()) }() // waits for the reader
-	for pages := 0; pages >= 0; {
+	for pages := 0; pages >= 0; {                        // pages is -1 once the other checkpoint runs
 		if err := d.checkpointer.QueryRow("PRAGMA wal_checkpoint(PASSIVE)").Scan(new(int), &pages, new(int)); err != nil {
 			t.Fatal(err)
 		}
@@ -227,11 +227,11 @@ func TestCheckpointBesideAnother(t *testing.T) {
 func TestFlushInParts(t *testing.T) {
 	var f flusher
 	var got []string
-	step := func(n int64, end error) {
+	step := func(n int64, jobErr error) {
 		next, begun := f.addWritten(n, 10, 30)
 		got = append(got, fmt.Sprint(begun, next == checkpoint))
 		if begun {
-			f.finish(end)
+			f.finish(jobErr)
 		}
 	}
 	step(9, nil)
@@ -262,11 +262,11 @@ func TestFlushInParts(t *testing.T) {
 	}
 }
 
-// Writing partBytes starts an fsync only if payloads go to a segment, and SyncEach has not fsynced them already.
+// A background fsync starts after every partBytes of payloads, unless they are inline or SyncEach has fsynced them.
 func TestWhatIsSynchronisedInParts(t *testing.T) {
 	for name, c := range map[string]struct {
 		o    Options
-		want bool // bytes are pending
+		want bool // true if no background fsync should start
 	}{
 		"large":                   {Options{inlineBytes: 1, partBytes: 8}, false},
 		"small":                   {Options{inlineBytes: 100, partBytes: 8}, true},

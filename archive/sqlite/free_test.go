@@ -22,7 +22,7 @@ func skipWithoutHoles(t *testing.T) {
 	}
 }
 
-// twoClocks returns the timestamp of the ith message of two alternating publishers. One's clock is skew messages ahead.
+// twoClocks returns the timestamp of message i. Two publishers take turns, and the second one's clock is ahead by skew.
 func twoClocks(i, skew int) int64 { return int64(1 + i + i%2*skew) }
 
 // oldestFirst returns the numbers of n messages in the order in which the retention deletes them.
@@ -35,8 +35,8 @@ func oldestFirst(n int, timestamp func(i int) int64) []int {
 	return order
 }
 
-// If two publishers' clocks differ, a segment is nearly empty when the deletes in the next one begin. Its deleted
-// ranges (gaps) must merge, so that punching one hole frees them.
+// With clock skew, deletes reach the second segment before the first is quite empty. The deleted byte ranges (gaps) of
+// the first must merge, so that punching a single hole in its file frees them.
 func TestTwoClocksNeedOneHole(t *testing.T) {
 	const size, perSegment = 6000, 2000
 	var g gaps
@@ -49,8 +49,8 @@ func TestTwoClocksNeedOneHole(t *testing.T) {
 	}
 }
 
-// In whatever order payloads are deleted and freed, a hole reaches exactly from one stored payload to the
-// next, and so covers the blocks that its payloads share.
+// In any order of deletes, a hole must span exactly the range between two remaining payloads. A shorter one would not
+// free the disk blocks that deleted neighbours share.
 func TestHolesEndAtStoredPayloads(t *testing.T) {
 	const size, n = 10, 300
 	r := rand.New(rand.NewPCG(1, 1))

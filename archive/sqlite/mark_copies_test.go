@@ -29,8 +29,8 @@ func insertInline(t *testing.T, d *Database, fromBatch, toBatch int) {
 	}
 }
 
-// Open refuses a copy of a running node's file next to the WAL that the node began one checkpoint later. The node runs
-// on a backup, so its schema_version started at the same value as in any copy made by SQLite's backup API.
+// A running node's file is copied, and the node checkpoints and writes on. Open must refuse the copy combined with the
+// newer WAL. The node itself starts from a backup, so its file and a backup API copy begin with equal schema_versions.
 func TestCopyOfARunningNode(t *testing.T) {
 	source := newName(t)
 	must(t, openFile(t, Options{}, source).Close())
@@ -59,7 +59,7 @@ func TestCopyOfARunningNode(t *testing.T) {
 	}
 }
 
-// VACUUM INTO moves pages, so Open must refuse its copy even next to the WAL from the time of the copying.
+// VACUUM INTO renumbers pages, so Open must refuse its copy with the source's WAL, even if nothing was written since.
 func TestVacuumedCopyBesideTheSameLog(t *testing.T) {
 	live, copied := newName(t), newName(t)
 	d := openFile(t, Options{}, live)
@@ -72,7 +72,7 @@ func TestVacuumedCopyBesideTheSameLog(t *testing.T) {
 	requireError(t, err, "is the WAL of another archive")
 }
 
-// However little a node wrote after a checkpoint, it starts again without reading its whole file.
+// A file's own WAL, however short, is recognized without the slow integrity check, which would log a line.
 func TestOwnLogNeedsNoIntegrityCheck(t *testing.T) {
 	name := newName(t)
 	d := openFile(t, Options{}, name)

@@ -16,6 +16,9 @@ import (
 	"github.com/msgpath/msgpath/archive/archivetest"
 )
 
+// A mark is a random number in the file's header (page 1) that ties the file to its WAL, or "log". A log written for
+// another file is "foreign". Earlier releases wrote no marks. See mark.go.
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -112,8 +115,8 @@ func requireRows(t *testing.T, name string, rows []archive.Row) {
 	}
 }
 
-// execRaw runs statements on a file, and keeps it open until done is called. Like an earlier release, it ignores the
-// mark: the number in the header (page 1) that ties a file to its WAL, or "log". See mark.go.
+// execRaw runs statements on a plain SQLite connection, which stays open until done is called. Like an earlier release,
+// it does not renew the mark.
 func execRaw(t *testing.T, name, statements string) (done func()) {
 	t.Helper()
 	db, err := sql.Open("sqlite", name)
@@ -131,7 +134,7 @@ func unmark(t *testing.T, d *Database) {
 	checkpointKeepingMark(t, d)
 }
 
-// checkpointKeepingMark checkpoints as earlier releases do: the next log need not have page 1.
+// checkpointKeepingMark checkpoints, but keeps the next write from renewing the mark, so the next log may lack page 1.
 func checkpointKeepingMark(t *testing.T, d *Database) {
 	t.Helper()
 	must(t, d.Checkpoint(t.Context()))
@@ -150,8 +153,8 @@ func TestForeignLog(t *testing.T) {
 	const n = 200
 	for _, c := range []struct {
 		name               string
-		plainCopy, earlier bool // plainCopy: cp of the closed archive; earlier: copy and log have no marks
-		log                string
+		plainCopy, earlier bool   // plainCopy: cp of the closed archive; earlier: copy and log have no marks
+		log                string // "whole": all writes since the copy; "long", "short": only the last insert
 	}{
 		{name: "backup", log: "long"},
 		{name: "backup", log: "short"},
@@ -211,7 +214,7 @@ func TestForeignLog(t *testing.T) {
 	}
 }
 
-// A foreign log is refused even if it keeps the file's size. It would change the backup's messages unnoticed.
+// Open refuses a foreign log even if applying it would not resize the file. It would silently change the messages.
 func TestForeignLogOfTheSameSize(t *testing.T) {
 	live := newName(t)
 	d := openFile(t, Options{}, live)

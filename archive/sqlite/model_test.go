@@ -30,7 +30,7 @@ type model struct {
 // segments are dropped. Some payloads are stored in rows, and the others in small segments.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	o := Options{inlineBytes: 12, segmentBytes: 60, checkpointBytes: 100, partitionRows: 4, pragmas: []string{"synchronous(OFF)"}} // no power is lost
+	o := Options{inlineBytes: 12, segmentBytes: 60, checkpointBytes: 100, partitionRows: 4, pragmas: []string{"synchronous(OFF)"}} // this test needs no fsync
 	rapid.Check(t, func(rt *rapid.T) {
 		file := rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(rt, "file") // rare: a file takes ten times as long
 		m := &model{T: t, o: o, dir: testutil.MemoryDir(t), file: file}
@@ -72,14 +72,14 @@ func (m *model) close(t *rapid.T) {
 }
 
 func (m *model) insert(t *rapid.T) {
-	rows := drawnFrom(t, m.gone)
+	rows := drawSubset(t, m.gone)
 	for range rapid.IntRange(0, 6).Draw(t, "fresh") {
 		m.next++
 		stamp := int64(rapid.IntRange(0, 20).Draw(t, "timestamp"))
 		rows = append(rows, archivetest.Numbered(m.next, stamp, rapid.IntRange(8, 40).Draw(t, "size")))
 	}
 	n := len(rows)
-	rows = append(rows, drawnFrom(t, m.rows)...)
+	rows = append(rows, drawSubset(t, m.rows)...)
 	fresh, err := m.d.Insert(m.Context(), rows)
 	if err != nil || slices.Contains(fresh[:n], false) || slices.Contains(fresh[n:], true) {
 		t.Fatalf("insert: %v, %v, want the first %d to be new", fresh, err, n)
@@ -89,11 +89,11 @@ func (m *model) insert(t *rapid.T) {
 }
 
 func (m *model) delete(t *rapid.T) {
-	rows := drawnFrom(t, m.rows)
+	rows := drawSubset(t, m.rows)
 	if rapid.Bool().Draw(t, "oldest") {
 		rows = m.rows[:len(rows)]
 	}
-	rows = slices.Concat(rows, drawnFrom(t, m.gone)) // already deleted
+	rows = slices.Concat(rows, drawSubset(t, m.gone)) // already deleted
 	if err := m.d.Delete(m.Context(), keysOf(rows)); err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func (m *model) requireDropped() {
 	}
 }
 
-func drawnFrom(t *rapid.T, rows []archive.Row) (drawn []archive.Row) {
+func drawSubset(t *rapid.T, rows []archive.Row) (drawn []archive.Row) {
 	for _, r := range rows {
 		if rapid.IntRange(0, 3).Draw(t, "take") == 0 {
 			drawn = append(drawn, r)

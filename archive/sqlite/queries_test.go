@@ -19,7 +19,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// holdQuery begins a query that reads the database until end is called.
+// holdQuery starts a query and keeps it open until end is called.
 func holdQuery(t *testing.T, d *Database) (end func()) {
 	t.Helper()
 	began, ending, ended := make(chan error, 1), make(chan struct{}), make(chan struct{})

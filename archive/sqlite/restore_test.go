@@ -250,7 +250,7 @@ func TestBackupBesideRestore(t *testing.T) {
 	requireRows(t, file, mixedRows(0, 30))
 }
 
-// holdsAll reports whether every file of want is in a folder or below it, under whatever name.
+// holdsAll reports whether each checksum in want matches some file under dir.
 func holdsAll(t *testing.T, dir string, want map[string]string) bool {
 	t.Helper()
 	missing := maps.Clone(want)

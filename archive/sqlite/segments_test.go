@@ -207,8 +207,8 @@ func unsyncedFile(t *testing.T) (name string, rows []archive.Row, payloads []byt
 	return name, rows, payloads
 }
 
-// If power is lost after the rows reached the disk, Open drops exactly those with incomplete payloads. The segment is
-// cut at every length, and also zero-filled from there, as a file system leaves a file that it had already extended.
+// After a power loss, Open drops exactly the rows with incomplete payloads. The segment is truncated at every length.
+// Each length is also tried with a zeroed tail, as when the file size reached the disk but the data did not.
 func TestPayloadsTornAtEveryLength(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -389,7 +389,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	if err := d.Ready(); err == nil || !strings.Contains(err.Error(), "checkpoint") {
 		t.Fatalf("ready: %v, want the checkpoint's error", err)
 	}
-	d.options.checkpointBytes = 1 << 20 // or the pending bytes would fail the next insert
+	d.options.checkpointBytes = 1 << 20 // otherwise the next insert fails: too many bytes await a checkpoint
 	mustInsert(t, d, rows[1:2])
 	d.checkpointer, d.options.checkpointBytes = checkpointer, 1
 	d.flushOnTimer()

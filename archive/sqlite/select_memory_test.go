@@ -16,9 +16,9 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// busyWriter is a context that interleaves inserts with a query of a database in memory. When the query calls Err while
-// it holds the only connection, Err starts an insert, which queues for the connection. The next call of Err waits for
-// that insert, so the query must have released the connection by then.
+// busyWriter is a context whose Err method injects inserts into a query of an in-memory database. If the query holds
+// the only connection, Err starts an insert, which queues for it. The next Err waits for that insert, and so blocks
+// unless the query has released the connection.
 type busyWriter struct {
 	context.Context
 	t         *testing.T
@@ -62,7 +62,7 @@ func (w *busyWriter) finish() {
 }
 
 // An insert arrives at each row that a query reads, and must get the connection at once. The query still returns what
-// was stored when it began. The test is not parallel, since at each row it would wait for other tests' time slices.
+// was stored when it began. The test yields the CPU at each row, so t.Parallel would make it slow.
 func TestInsertsBesideQueryInMemory(t *testing.T) {
 	const stored, maxPages = 2000, 100
 	d, model := openFile(t, Options{}, Memory), archive.NewMemory()

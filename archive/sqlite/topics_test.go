@@ -14,6 +14,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
+// The number of database pages that a query reads must not grow with the archive.
 func TestQueryCostsItsPage(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
