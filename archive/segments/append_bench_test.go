@@ -8,7 +8,7 @@ import (
 
 // BenchmarkAppend appends 640 KiB at a time to a segment. It compares the write buffer that a Dir uses on this system
 // with one on Go's heap, with and without busy goroutines. Run it on a quiet machine with 2 cores, with about -cpu=4
-// -count=5, so that the appends have a thread.
+// -count=5, so that the busy goroutines do not take all of GOMAXPROCS.
 func BenchmarkAppend(b *testing.B) {
 	systemBuffer := newBuffer
 	defer func() { newBuffer = systemBuffer }()

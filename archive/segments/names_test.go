@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// dirCountingSyncs returns a Dir at path that counts the fsyncs of its folder. They return *syncErr.
+// dirCountingSyncs returns a Dir at path that counts the fsyncs of its folder. Each of these fsyncs returns *syncErr.
 func dirCountingSyncs(t *testing.T, path string, syncErr *error) (d *Dir, folderSyncs *int) {
 	t.Helper()
 	d, folderSyncs = New(path), new(int)

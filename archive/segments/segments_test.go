@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-// filledDir returns a Dir with payloads of 0 to 9 bytes (45 in all) in one segment, that file, and their places.
+// filledDir appends payloads of 0 to 9 bytes (45 in all) to one segment of a new Dir. file is the segment's path.
 func filledDir(t *testing.T) (d *segments.Dir, file string, places []segments.Place) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "payloads")
