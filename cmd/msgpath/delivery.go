@@ -13,7 +13,7 @@ type deliveryCommand struct {
 	Dead      deliveryDeadCommand      `cmd:"" help:"List dead letters, which are no longer retried. With an id, show history and payload."`
 	Requeue   deliveryRequeueCommand   `cmd:"" help:"Retry dead letters."`
 	Replay    deliveryReplayCommand    `cmd:"" help:"Handle or publish completed messages again."`
-	Retry     deliveryRetryCommand     `cmd:"" help:"Retry messages now that wait for their next attempt."`
+	Retry     deliveryRetryCommand     `cmd:"" help:"Retry waiting messages at once."`
 	Discard   deliveryDiscardCommand   `cmd:"" help:"Give up dead letters. Later copies of them are still duplicates."`
 	Completed deliveryCompletedCommand `cmd:"" help:"Count completed messages, including discarded ones. Reads all receipts."`
 }

@@ -16,7 +16,7 @@ type proveZeroCommand struct {
 	Dir      string   `short:"C" default:"." type:"existingdir" help:"Directory of the node's module."`
 	Sites    string   `placeholder:"FILE" help:"File that lists the call sites, one per line. Default: those that the source declares."`
 	Arch     []string `default:"${architectures}" help:"Architectures for which machine code is compared."`
-	Code     bool     `help:"Only compare machine code, without the controls. Faster, but not a proof."`
+	Code     bool     `help:"Only compare sizes and machine code. Faster, but not a proof."`
 	Packages []string `placeholder:"PKG" help:"With --code, compare these packages and their dependencies instead of all linked packages that depend on counters."`
 	Summary  string   `placeholder:"FILE" help:"Write a one-line summary of what was compared to this file."`
 	LDFlags  string   `name:"ldflags" placeholder:"FLAGS" help:"Flags for the linker."`

@@ -28,7 +28,7 @@ type traceCommand struct {
 	Settings string     `placeholder:"FILE" help:"Read per, events, min-bytes, allocations and accept from this file; flags override it or add to it. Default: the nearest msgpath-trace.yaml, up to the repository's root."`
 	Events   eventsFlag `help:"List what is counted."`
 
-	Go     traceGoCommand     `cmd:"" passthrough:"" help:"Run go build, install, run or test so that the programs are traced. Such a program writes NAME.PID.trace into its working directory, or into the directory MSGPATH_TRACE; off turns that off. Other go commands run unchanged."`
+	Go     traceGoCommand     `cmd:"" passthrough:"" help:"Run go build, install, run or test so that the programs are traced. Such a program writes NAME.PID.trace into its working directory, or into the directory MSGPATH_TRACE; with MSGPATH_TRACE=off it writes none. Other go commands run unchanged."`
 	Make   traceMakeCommand   `cmd:"" passthrough:"" help:"Run make so that the go commands in its recipes are traced, through GOFLAGS."`
 	Report traceReportCommand `cmd:"" help:"Show what traced programs did to their messages, and which work is redundant."`
 }

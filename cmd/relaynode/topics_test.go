@@ -21,7 +21,7 @@ func TestTopicsThatPeersIgnore(t *testing.T) {
 	}{
 		{append(numbered(255), longest), ""},
 		{[]string{longest + "x"}, "has 513 bytes, and peers ignore a name with more than 512"},
-		{numbered(257), "--topic: 257 topics, and peers ignore more than 256"},
+		{numbered(257), "--topic: 257 topics, but peers ignore all beyond the first 256"},
 	} {
 		_, err := configure(new(flags), c.args, io.Discard, io.Discard)
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {

@@ -98,7 +98,7 @@ limits:
 			`18: want a text, not a list`,
 		}},
 		"nothing":       {"", []string{"1: no documents in stream"}},
-		"no limit":      {"limits: []", []string{"1: there is no limit"}},
+		"no limit":      {"limits: []", []string{"1: the budget has no limits"}},
 		"no list":       {"limits: 3", []string{"1: want a list of limits, not 3"}},
 		"star":          {"limits:\n  - node: *\n    max: 1", []string{`2: a name that begins with * needs quotes, as "*"`}},
 		"no YAML":       {"limits:\n\t- max: 1", []string{"2: found character that cannot start any token"}},

@@ -151,7 +151,7 @@ func TestVersion1Ratchet(t *testing.T) {
 func TestVersion1Errors(t *testing.T) {
 	for text, want := range map[string]string{
 		"2\nlimits: []":                   `:1: unknown budget version "2"`,
-		"1":                               ":1: there is no limit",
+		"1":                               ":1: the budget has no limits",
 		"1\nsettings: {mesages: 1}":       `:2: unknown field "mesages"`,
 		"1\nlimits: 3":                    ":2: want a list",
 		"1\nlimits: [{metric: B/op}]":     ":2: a limit of version 1 needs",

@@ -61,7 +61,7 @@ func (p *v1Parser) document(root *yaml.Node) {
 		p.table(n)
 	}
 	if len(p.Limits) == 0 && len(p.errs) == 0 {
-		p.failf(root, "there is no limit")
+		p.failf(root, "the budget has no limits")
 	}
 }
 
