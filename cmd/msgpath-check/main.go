@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/internal/check"
+	"github.com/msgpath/msgpath/cmd/internal/usage"
 	"github.com/msgpath/msgpath/cmd/internal/version"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
@@ -46,7 +47,7 @@ func run(ctx context.Context) int {
 	}
 	parser := kong.Must(&command, kong.Name(name), kong.Description(description), kong.Vars{"version": version.Text(name)})
 	if _, err := parser.Parse(os.Args[1:]); err != nil {
-		fmt.Fprintf(os.Stderr, "msgpath: %s\nmsgpath: see msgpath-check --help\n", escape.Text(err.Error()))
+		fmt.Fprintf(os.Stderr, "msgpath: %s\nmsgpath: see msgpath-check --help\n", escape.Text(usage.Explain(err).Error()))
 		return exitUsage
 	}
 	exit, err := command.Execute(ctx, name, os.Stdout, os.Stderr)

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,10 +16,20 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
+const howToGetResult = "name an existing result, or measure one: msgpath bench all writes out/bench.json"
+
+// adviseIfMissing appends advice to err if err says that a file does not exist.
+func adviseIfMissing(err error, advice string) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; %s", err, advice)
+	}
+	return err
+}
+
 // readRuns reads result files, all from one version of the code, into one record. It marks invalid runs as unusable.
 func readRuns(names []string) (verdict.Record, error) {
 	run, err := verdict.ReadFiles(inputFiles(names)...)
-	return evidence.Check(run), err
+	return evidence.Check(run), adviseIfMissing(err, howToGetResult)
 }
 
 // deliveryResults are results of bench inbox and bench sustained, with the name of the file that each run came from.
@@ -36,7 +47,7 @@ func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 	for i, file := range files {
 		data, err := textfile.Read(file)
 		if err != nil {
-			return verdict.Record{}, nil, err
+			return verdict.Record{}, nil, adviseIfMissing(err, howToGetResult)
 		}
 		contents[file] = data
 		text, err := textfile.Decode(data)

@@ -40,7 +40,7 @@ func TestHelpAfterEveryCommand(t *testing.T) {
 
 func TestHelpHasGroups(t *testing.T) {
 	for command, want := range map[string]string{
-		"":      `(?s)\n +msgpath bench all  .*\n +msgpath check  .*\nCommands:\n  check .*\n  bench .*\n  diff .*\n  gate .*\n\nMeasuring and results:\n  trace `,
+		"":      `(?s)\n +msgpath bench all  .*\n +msgpath check  .*\nCommands:\n  bench .*\n\nYour own code:\n  check `,
 		"bench": `(?s)<what> +micro: .*\nWorkload:\n +--messages.*\nChecks:\n.*--accept.*\nOutput:\n +--out.*\nProfiles:\n +--cpuprofile`,
 	} {
 		if text := help(t, strings.Fields(command+" --help")...); !regexp.MustCompile(want).MatchString(text) {
@@ -54,6 +54,18 @@ func TestHelpOfCheckSaysThatTestsRun(t *testing.T) {
 	for _, want := range []string{"runs your tests", "fails as UNSAFE", "Exit codes:"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("msgpath check --help lacks %q:\n%s", want, text)
+		}
+	}
+}
+
+func TestHelpLeavesSubcommandsToTheirCommand(t *testing.T) {
+	if text := help(t, "--help"); strings.Count(text, "\n") > 55 {
+		t.Errorf("msgpath --help has more than 55 lines:\n%s", text)
+	}
+	for _, subcommand := range []string{"bench inbox", "gate init", "trace go", "delivery dead", "crashlab prove"} {
+		command, _, _ := strings.Cut(subcommand, " ")
+		if text := help(t, command, "--help"); !strings.Contains(text, "\n  "+subcommand+" ") {
+			t.Errorf("msgpath %s --help does not list %s:\n%s", command, subcommand, text)
 		}
 	}
 }
