@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The left half of a split branch keeps its array. Stale children in that array would keep deleted keys in memory.
+// When a tree node splits, the left half keeps the backing array. Stale children there would pin deleted keys.
 func TestSplitLeavesNothingInTheSpareCapacity(t *testing.T) {
 	full := slices.Repeat([]tree{{numKeys: 1}}, maxChildren)
 	left, _ := insertAt(full, 0, tree{numKeys: 1}, maxChildren, false)

@@ -287,8 +287,8 @@ func TestDescendingBehindAFullLeaf(t *testing.T) {
 	}
 }
 
-// A branch ignores the separator key (tree.low) of its first child, so that child can get keys below it. When a merge
-// gives the child a left sibling, the separator must be corrected, or lookups would miss those keys.
+// An inner tree node ignores its first child's lower bound (tree.low), so that child can hold smaller keys. When a
+// merge gives the child a left sibling, the bound must be corrected, or lookups would miss those keys.
 func TestJoinedBranches(t *testing.T) {
 	var s Set
 	model := make(map[message.Key]bool)

@@ -104,7 +104,6 @@ func TestIndexOutsideASnapshot(t *testing.T) {
 	}
 }
 
-// A loop over Keys can break in any leaf.
 func TestKeysEndEarly(t *testing.T) {
 	keys := randomKeys(1000)
 	s := setOf(keys)
@@ -133,7 +132,7 @@ func TestMemory(t *testing.T) {
 	const n = 200_000
 	keys := randomKeys(n)
 	var s *Set
-	if got := allocatedBytes(func() { s = setOf(keys) }) / n; got > 45 { // measured: 41.4; 50 if a key grows by a word
+	if got := allocatedBytes(func() { s = setOf(keys) }) / n; got > 45 { // 41.4 measured; 48-byte keys take 50
 		t.Errorf("in ascending order: %.1f bytes a key", got)
 	}
 	if got := testing.AllocsPerRun(1000, func() {
@@ -159,7 +158,7 @@ func TestMemory(t *testing.T) {
 		t.Errorf("to take a snapshot and insert a key: %v allocations", got)
 	}
 	rand.New(rand.NewPCG(3, 4)).Shuffle(n, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	if got := allocatedBytes(func() { s = setOf(keys) }) / n; got > 65 { // measured: 60; 72 if a key grows by a word
+	if got := allocatedBytes(func() { s = setOf(keys) }) / n; got > 65 { // 60 measured; 48-byte keys take 72
 		t.Errorf("in random order: %.1f bytes a key", got)
 	}
 }

@@ -16,7 +16,7 @@ func BenchmarkSync(b *testing.B) {
 	for _, n := range sizes {
 		keys := randomKeys(n)
 		sets := [2]*Set{setOf(keys), setOf(keys)}
-		lacking := 0 // number of ids deleted so far, at even intervals
+		lacking := 0 // number of ids deleted so far; they are evenly spaced
 		for _, differences := range []int{0, 1, 100, 10_000} {
 			if differences > n {
 				continue
