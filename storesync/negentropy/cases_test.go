@@ -35,7 +35,7 @@ func TestCrowdedTimestamps(t *testing.T) {
 		s := reconcile(t, vector(t, a), vector(t, b), Limits{}, Limits{})
 		sameIDs(t, name, s.Have, minus(a, b))
 		sameIDs(t, name, s.Need, minus(b, a))
-		if s.rounds() > 3 { // a round splits ranges twice, and 16^3 buckets hold fewer than 32 items each
+		if s.rounds() > 3 { // each frame splits ranges 16 ways; after 3 splits they are small enough to list
 			t.Errorf("%s: %d rounds", name, s.rounds())
 		}
 	}
@@ -97,8 +97,8 @@ func TestEmptyRanges(t *testing.T) {
 	}
 }
 
-// Both sides must index a message by its own timestamp: then a session after a transfer finds nothing. If one side used
-// the time of receipt, every session would send the same ids again, although the sets' fingerprints are equal.
+// Both sides must index a message by the timestamp that it carries. If one side used the time of receipt, every session
+// would exchange the same ids again, although both sets hold them.
 func TestOwnTimestamps(t *testing.T) {
 	a, b := numbered(0, 300), numbered(100, 300)
 	s := reconcile(t, vector(t, a), vector(t, b), Limits{}, Limits{})

@@ -10,7 +10,7 @@ import (
 // fuzzItems returns two sets of about 90 items that mostly overlap.
 func fuzzItems() (a, b []Item) { return numbered(0, 90), append(numbered(10, 90), numbered(0, 1)...) }
 
-func addFrames(f *testing.F) {
+func addSeedFrames(f *testing.F) {
 	for _, m := range readReference(f).Malformed {
 		frame, err := hex.DecodeString(m.Hex)
 		if err != nil {
@@ -27,7 +27,7 @@ func addFrames(f *testing.F) {
 // FuzzFrame parses arbitrary bytes as a frame. Its ranges must encode to the same bytes again. Neither side of a
 // session may panic on the frame, or answer with more than FrameBytes.
 func FuzzFrame(f *testing.F) {
-	addFrames(f)
+	addSeedFrames(f)
 	a, b := fuzzItems()
 	va, vb := vector(f, a), vector(f, b)
 	limits := Limits{FrameBytes: MinFrameBytes, PeerRanges: 1000, PeerIDs: 1000, Need: 1000}
@@ -83,7 +83,7 @@ func checkRanges(t *testing.T, frame []byte) {
 		if s.end.Compare(last.Item) < 0 {
 			t.Fatalf("bound %v after %v", s.end, last)
 		}
-		if s.end.Timestamp == Infinity && frame[from] != 0 { // an overflowing delta is re-encoded as 0
+		if s.end.Timestamp == Infinity && frame[from] != 0 { // a timestamp that overflowed is re-encoded differently
 			return
 		}
 		if !bytes.Equal(w.frame, frame[:r.off]) {

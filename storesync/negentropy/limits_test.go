@@ -29,7 +29,7 @@ func TestLimitsValidate(t *testing.T) {
 // Each limit on a peer's frame accepts limit-1 and limit, and rejects limit+1.
 func TestLimits(t *testing.T) {
 	const limit = 10
-	ids := func(lists ...int) []byte { // a frame with lists of unknown ids, of these lengths
+	ids := func(lists ...int) []byte { // builds a frame with one list of unknown ids per given length
 		w := newWriter()
 		for i, n := range lists {
 			w.writeIDList(bound{Item: Item{Timestamp: uint64(100 + i)}}, vector(t, numbered(1000*(i+1), n)), 0, n)
@@ -126,8 +126,8 @@ func TestNoDiffWithAnError(t *testing.T) {
 	}
 }
 
-// A full frame ends with one fingerprint of the remaining items. If the peer has no items in the range that did not
-// fit, that fingerprint must cover the range too. Otherwise it could match although the sets differ.
+// When the answer for a range does not fit, the frame ends with one fingerprint of the items after that range. If the
+// peer has no items in the range, the fingerprint must include the range, or it could match although the sets differ.
 func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
 	const groups, perGroup = 13, 40
 	var items []Item
@@ -172,21 +172,21 @@ func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
 	}
 }
 
-// Only one side has the items of the last bucket, and a frame fills up just before that bucket. If the frame's final
-// fingerprint left the bucket out, its items would never be found.
+// The first frame splits the set into 16 ranges (buckets), and only one side has items in the last one. Those items
+// must be found even if a frame fills up just before that bucket. The loops vary the encoded size to hit that case.
 func TestLastRangeDoesNotFit(t *testing.T) {
 	const perPart, parts = 32, 16 // each of the 16 buckets has 16 parts of 32 items
-	for wide := 116; wide < 126; wide++ {
-		for middle := range 4 {
+	for largeGapParts := 116; largeGapParts < 126; largeGapParts++ {
+		for mediumGapParts := range 4 {
 			var a, b []Item
 			now := uint64(1)
 			for i := range perPart * parts * numBuckets {
 				bucket, part := i/(perPart*parts), i/perPart%parts
 				gap := uint64(1)
 				switch n := (bucket-3)*parts + part; { // larger gaps make the encoded bounds longer
-				case n >= 0 && n < wide:
+				case n >= 0 && n < largeGapParts:
 					gap = 1000
-				case n >= wide && n < wide+middle:
+				case n >= largeGapParts && n < largeGapParts+mediumGapParts:
 					gap = 100
 				}
 				now += gap

@@ -86,7 +86,7 @@ func reconcile(t rapid.TB, a, b *Vector, limitsA, limitsB Limits) transcript {
 // snapshot returns a storesync.Snapshot of the items.
 var snapshot func([]Item) Set
 
-// SetSnapshot lets snapshot_test.go set snapshot. Importing storesync here would be an import cycle.
+// SetSnapshot is called from snapshot_test.go, because importing storesync here would be an import cycle.
 func SetSnapshot(f func([]Item) Set) { snapshot = f }
 
 func run(t rapid.TB, a, b Set, limitsA, limitsB Limits) transcript {

@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// init lets the helper reconcile repeat its sessions with storesync snapshots. Only this external test package can
+// init provides storesync snapshots to reconcile, a helper in session_test.go. Only this external test package can
 // import storesync without an import cycle.
 func init() {
 	negentropy.SetSnapshot(func(items []negentropy.Item) negentropy.Set {

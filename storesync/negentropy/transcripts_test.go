@@ -36,7 +36,7 @@ type referenceCase struct {
 	}
 }
 
-// referenceItem is [timestamp, "id"].
+// referenceItem is an Item whose JSON form is [timestamp, "id"].
 type referenceItem Item
 
 func (i *referenceItem) UnmarshalJSON(data []byte) error {
@@ -93,7 +93,7 @@ func readReference(t testing.TB) reference {
 	return r
 }
 
-// items returns both sets. The JSON file omits large sets, which items generates as the file's README describes.
+// items returns both sets. Large sets are not in the JSON file, and are generated as testdata/README.md describes.
 func (c referenceCase) items() (client, server []Item) {
 	for _, i := range c.Client {
 		client = append(client, Item(i))

@@ -90,7 +90,7 @@ func TestClaimsAllocateNothing(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		wantMalformed(t, errR)
 		wantMalformed(t, errI)
-		if got := after.TotalAlloc - before.TotalAlloc; got > 1<<20 { // half a byte per id for the smallest n
+		if got := after.TotalAlloc - before.TotalAlloc; got > 1<<20 { // even one byte per claimed id would exceed this
 			t.Errorf("%d ids claimed: %d bytes allocated", n, got)
 		}
 	}
