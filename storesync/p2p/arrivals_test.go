@@ -71,8 +71,8 @@ func TestPeersTakeTurns(t *testing.T) {
 	}
 }
 
-// One round of sessions sends all messages to an empty peer that never initiates. The round must not
-// end at a peer that shares no topic.
+// One call of runRound sends all messages to an empty peer that never initiates a session, even if runRound first picks
+// a peer with no topic in common.
 func TestRoundFillsPeer(t *testing.T) {
 	a := start(t, storeOf(0, 50).join(topic), Options{})
 	empty := start(t, newStore().join(topic), Options{Ask: 10})

@@ -82,17 +82,17 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// FuzzSession corrupts what one side writes. Both sides must finish, leave no message pending, and accept only messages
-// that they lacked and the other side has.
+// FuzzSession corrupts what one side writes. Each side must finish, leave no message pending, and accept only messages
+// that it was missing from the other's store.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{}, false)
 	f.Add([]byte{0, 3, 1, 1, 9, 0xff, 2, 40, 0, 3, 0, 7}, true)
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 1, 200, 1}, false)
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 4, 5, 1, 2, 2, 2}, true)
-	f.Fuzz(func(t *testing.T, script []byte, answers bool) {
+	f.Fuzz(func(t *testing.T, script []byte, corruptResponder bool) {
 		synctest.Test(t, func(t *testing.T) { // in virtual time, waiting for lost bytes costs nothing
 			changed := Began
-			if answers {
+			if corruptResponder {
 				changed = Answered
 			}
 			fuzzSession(t, script, changed, nil)

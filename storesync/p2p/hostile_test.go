@@ -224,8 +224,8 @@ func waitSessions(t testing.TB, n *node) {
 	}
 }
 
-// A stream that ends during a transfer is not the peer's fault. No message stays claimed (reserved for that session),
-// so the next session fetches the rest (nwaku#3471).
+// A stream that ends during a transfer is not a protocol violation. The session must release the messages that it had
+// reserved, so that the next session fetches them (nwaku#3471).
 func TestDroppedStream(t *testing.T) {
 	have := storeOf(0, 100)
 	a, h, b := start(t, newStore(), Options{}), newHostile(t), start(t, have, Options{})
@@ -255,13 +255,13 @@ func TestDroppedStream(t *testing.T) {
 	expectSame(t, a.memStore, b.memStore)
 }
 
-// A peer that is asked for a message and stalls must not keep it from this node. A concurrent session with an honest
-// peer skips the message, and so must report More, however old the message is.
+// A peer must not be able to block a message by stalling when asked for it. A concurrent session with an honest peer
+// skips that message, so it must set Report.More to get a retry, even for an old message.
 func TestStalledClaim(t *testing.T) {
 	now := time.Now()
 	o := Options{Range: time.Second, Now: func() time.Time { return now }}
 	have := storeOf(0, 3)                        // timestamps in 1970, far older than Range
-	for _, begins := range []bool{true, false} { // whether a initiates the sessions with the honest peer b
+	for _, begins := range []bool{true, false} { // whether node a or its honest peer b initiates
 		a, h, b := start(t, newStore(), o), newHostile(t), start(t, storeOf(0, 3), o)
 		asked, release := make(chan struct{}), make(chan struct{})
 		h.answer(func(w *wire, s network.Stream) {
@@ -312,8 +312,8 @@ func TestRefusedTransfer(t *testing.T) {
 	}
 }
 
-// A peer that does not read, does not answer or trickles bytes runs into the timeout for one frame. A peer that always
-// answers just in time runs into SessionTime.
+// The per-frame timeout ends a session whose peer stops reading, stays silent or trickles bytes. SessionTime ends one
+// whose peer always answers just in time.
 func TestSlowPeers(t *testing.T) {
 	large := newStore()
 	for i := range 64 {
@@ -430,7 +430,7 @@ func TestSessionsAreShared(t *testing.T) {
 		b := start(t, newStore(), Options{Sessions: 2})
 		crowded, other := net.IPv4(192, 0, 2, 1), net.IPv4(192, 0, 2, 2)
 		for _, from := range []net.IP{crowded, crowded, other} {
-			w, _ := (&hostile{t: t, host: p2ptest.HostAt(t, from)}).open(b)
+			w, _ := (&hostilePeer{t: t, host: p2ptest.HostAt(t, from)}).open(b)
 			greet(t, w)
 		}
 	})
@@ -468,7 +468,7 @@ func TestSessionsAreShared(t *testing.T) {
 
 // A session counts as idle if its peer sends just enough bytes to keep it alive.
 func TestDrippingSessions(t *testing.T) {
-	for bytes, want := range map[int]bool{2: true, 2 * minBytesPerSecond: false} { // bytes per second: whether idle
+	for bytes, want := range map[int]bool{2: true, 2 * minBytesPerSecond: false} { // maps bytes per second to "is idle"
 		synctest.Test(t, func(t *testing.T) {
 			near, far := pipe()
 			w := newWire(near, time.Hour, time.Now().Add(time.Hour))
@@ -525,7 +525,7 @@ func TestWarningsAreSummedUp(t *testing.T) {
 	}
 }
 
-// A request for a missing message, or for one over the peer's size limit, is answered with an absent frame.
+// A request for a missing message, or for one over the peer's size limit, is answered with a kindAbsent frame.
 func TestServesNoLargerThanAsked(t *testing.T) {
 	m := numbered(0)
 	m.Payload = make([]byte, 2000)

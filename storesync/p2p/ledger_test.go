@@ -16,13 +16,13 @@ func expectStatus(t *testing.T, l *ledger, p peer.ID, h message.Hash, want statu
 }
 
 // A claim reserves a message for the session that asked for it. Until the message arrives, only that session can
-// release the claim. Afterwards, only the store's result (resolve) ends it.
+// release the claim. Afterwards the claim lasts until the store reports a result, which calls ledger.resolve.
 func TestClaims(t *testing.T) {
 	l := newLedger(Options{}.withDefaults())
-	asked, other := new(Report), new(Report)
+	owner, other := new(Report), new(Report)
 	first, second := message.Hash{1}, message.Hash{2}
 	for _, h := range []message.Hash{first, second} {
-		if _, ok := l.claim(t.Context(), peerCopy{"a", h}, asked, false); !ok {
+		if _, ok := l.claim(t.Context(), peerCopy{"a", h}, owner, false); !ok {
 			t.Fatal("nothing can be claimed")
 		}
 	}
@@ -33,7 +33,7 @@ func TestClaims(t *testing.T) {
 	l.release(other, []message.Hash{first, second})
 	expectStatus(t, l, "b", first, pending)
 	expectStatus(t, l, "b", second, pending)
-	l.release(asked, []message.Hash{first, second})
+	l.release(owner, []message.Hash{first, second})
 	expectStatus(t, l, "b", first, pending)
 	expectStatus(t, l, "b", second, wanted)
 	if l.resolve(first) == nil {
@@ -45,7 +45,8 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// The ledger remembers at most Options.Refusals messages per peer. When full, it still counts failures of those.
+// The ledger tracks at most Options.Refusals refused or failed messages per peer. At that limit it adds no entries, but
+// still updates the existing ones.
 func TestRefusalsAreBounded(t *testing.T) {
 	l := newLedger(Options{Refusals: 2}.withDefaults())
 	for i := range byte(4) {

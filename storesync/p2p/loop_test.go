@@ -15,7 +15,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// Rounds run every Interval, give or take Jitter. Until one has succeeded, they run every maxStartupInterval.
+// The loop starts a round of sessions every Interval, give or take Jitter. Until a round has succeeded, it waits only
+// maxStartupInterval.
 func TestLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := pipeSyncer(t, newStore(), Options{Interval: time.Minute, Rand: rand.New(rand.NewPCG(1, 1))})

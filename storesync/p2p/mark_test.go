@@ -57,8 +57,8 @@ func (s *memStore) refuseFrom(i int) {
 	}
 }
 
-// If either side's old messages change after a complete session, the next session repairs the difference. That holds
-// even if the stores refuse some of each other's messages, and so have stopped comparing old ones.
+// Stores that refuse some of each other's messages never become equal, so their sessions skip old messages. With or
+// without such refusals, the next session must notice and repair a change to either side's old messages.
 func TestOldMessagesConverge(t *testing.T) {
 	const refused = 1000 // messages from this number on are refused
 	changes := map[string]func(p *pair, side Side){
@@ -106,7 +106,7 @@ func TestOldMessagesConverge(t *testing.T) {
 // the oldest messages. They are fetched again after that side calls Reconsider or restarts.
 func TestOldRefusalsRest(t *testing.T) {
 	for refuser := range sides {
-		for name, wake := range map[string]func(p *pair){
+		for name, forgetRefusals := range map[string]func(p *pair){
 			"reconsiders": func(p *pair) { p.syncers[refuser].Reconsider() },
 			"restarts":    func(p *pair) { p.restart(refuser, p.stores[refuser]) },
 		} {
@@ -134,7 +134,7 @@ func TestOldRefusalsRest(t *testing.T) {
 					t.Errorf("10 messages were fetched %d times", got)
 				}
 				p.stores[refuser].accept = nil
-				wake(p)
+				forgetRefusals(p)
 				p.sync()
 				expectSame(t, p.stores[Began], p.stores[Answered])
 			})
@@ -142,8 +142,8 @@ func TestOldRefusalsRest(t *testing.T) {
 	}
 }
 
-// An old message is added after sessions have stopped comparing old messages. Store.Compared must
-// still learn when both sides hold it.
+// After a refusal, sessions skip old messages. If an old message is added later, the Store.Compared callback must still
+// be told once both sides hold it.
 func TestOldMessageIsCompared(t *testing.T) {
 	sa, sb, late := storeOf(0, 10).join(topic), storeOf(0, 11).join(topic), numbered(-5)
 	var held bool

@@ -37,7 +37,7 @@ func TestAcceptedMessagesOutlastLaterFrames(t *testing.T) {
 	}
 }
 
-// A store may copy a message out of a padded frame but keep the topic string. That string must not pin the frame.
+// A store may keep a message's topic string without its frame, which can be large. The string must not pin the frame.
 func TestTopicDoesNotKeepItsFrame(t *testing.T) {
 	var name string
 	var frame weak.Pointer[byte]

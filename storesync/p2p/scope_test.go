@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A session compares only the topics that both sides have joined, whatever else they store. Store.Compared reports only
-// messages on those topics as held by both.
+// A session compares only the topics that both sides have joined, whatever else they store. The Store.Compared callback
+// is told only about messages on those topics.
 func TestSharedTopics(t *testing.T) {
 	var held []string
 	sa := newStore().join("both", "a").fill("both", 0, 60).fill("a", 0, 50).fill("left", 0, 50)
@@ -74,9 +74,9 @@ func TestManyTopics(t *testing.T) {
 func TestHostileScopes(t *testing.T) {
 	named := func(topics ...string) []byte { return newScope(0, mark{}, topics).encode() }
 	for name, c := range map[string]struct {
-		scope  []byte
-		want   string
-		answer bool // the scope is invalid only if the responder sends it
+		scope         []byte
+		want          string
+		responderOnly bool // the scope is invalid only if the responder sends it
 	}{
 		"half a topic":       {named(topic)[:len(named(topic))-1], "topic: 8 bytes wanted", false},
 		"half a mark":        {[]byte{0, 0, 0, 1}, "digest", false},
@@ -98,7 +98,7 @@ func TestHostileScopes(t *testing.T) {
 			if _, err := a.Sync(p2ptest.Deadline(t), h.host.ID()); !errors.Is(err, ErrFault) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("in an answer: %v, want a fault that tells of %q", err, c.want)
 			}
-			if c.answer {
+			if c.responderOnly {
 				return
 			}
 			other := p2ptest.Host(t)

@@ -10,9 +10,9 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// A peer of an earlier release does not send its topics, and has 10 times Options.Refusals messages on an unwanted
-// topic. A sweep compares one time window after another. It must fetch all messages of the shared topic, whichever side
-// initiates, and then stop fetching the unwanted ones.
+// A peer of an earlier release does not send its topics, so its unwanted messages are fetched and refused. Here they
+// far exceed Options.Refusals, which forces a sweep: syncing one time window after another. The sweep must fetch all
+// wanted messages, whichever side initiates, and must not refetch the unwanted ones afterwards.
 func TestSweep(t *testing.T) {
 	const messages, every = 2000, 20
 	for by := range sides {
@@ -58,7 +58,7 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// An old message that this side gets after a sweep reaches the peer.
+// A message with an old timestamp still reaches the peer if it is stored after a sweep has finished.
 func TestSweepBeginsAgain(t *testing.T) {
 	mine, old := newStore().join("both"), newStore().fill("other", 0, 100)
 	p := newPair(t, mine, old, Options{Refusals: 20, Batch: 1})
@@ -72,7 +72,7 @@ func TestSweepBeginsAgain(t *testing.T) {
 	}
 }
 
-// A peer of an earlier release cannot report that it has lost messages. So after a reconnect, all are compared.
+// A peer of an earlier release cannot report data loss, so a session after a reconnect compares all messages again.
 func TestEarlierReleaseIsRefilled(t *testing.T) {
 	sa, sb := storeOf(0, 10).join(topic), storeOf(0, 10).fill("other", 0, 3)
 	a, b := start(t, sa, Options{Range: 1}), start(t, sb, Options{})
@@ -93,8 +93,8 @@ func TestEarlierReleaseIsRefilled(t *testing.T) {
 	}
 }
 
-// A peer that does not send its topics is offered only messages on the topics of Store.Shown. If it already holds many
-// messages on a hidden topic, those must not stall the sync.
+// Store.Shown limits the topics that are offered to a peer that does not send its own. The sync must finish even if
+// that peer already holds many messages on a topic that Shown hides.
 func TestShown(t *testing.T) {
 	for _, held := range []int{0, 3000} {
 		mine := newStore().join("both", "hidden").fill("hidden", 0, 3000).fill("both", 4000, 4005)

@@ -102,9 +102,9 @@ func syncOverPipe(ctx context.Context, a, b *Syncer, change func([]byte) []byte,
 	near, far := pipeOver(slowlink.Link{})
 	ends := [sides]recordedConn{{near, Began, rec, nil}, {far, Answered, rec, nil}}
 	ends[changedSide].change = change
-	scoped := a.store.Topics != nil && b.store.Topics != nil
-	sa := &session{Syncer: a, peer: "b", peerNamesTopics: scoped}
-	sb := &session{Syncer: b, peer: "a", peerNamesTopics: scoped}
+	namesTopics := a.store.Topics != nil && b.store.Topics != nil
+	sa := &session{Syncer: a, peer: "b", peerNamesTopics: namesTopics}
+	sb := &session{Syncer: b, peer: "a", peerNamesTopics: namesTopics}
 	var talking sync.WaitGroup
 	talking.Go(func() { began.err = sa.runProtocol(ctx, ends[Began], Began); near.Close() })
 	talking.Go(func() { answered.err = sb.runProtocol(ctx, ends[Answered], Answered); far.Close() })

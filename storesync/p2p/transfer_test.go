@@ -19,7 +19,8 @@ import (
 
 var farLink = slowlink.Link{Delay: 150 * time.Millisecond, BitsPerSecond: 50_000_000}
 
-// startUnequal starts two nodes. The side named by empty has no messages; the other's have 100-byte payloads.
+// startUnequal starts an initiator and a responder. The side given by empty starts without messages; the other gets the
+// given number, with 100-byte payloads.
 func startUnequal(t testing.TB, messages int, empty Side, answering Options) (began, answered *node) {
 	stores := [sides]*memStore{newStore(), newStore()}
 	for i := range messages {
@@ -33,7 +34,7 @@ func startUnequal(t testing.TB, messages int, empty Side, answering Options) (be
 // Requests are pipelined, so a transfer in either direction does not cost a round trip per batch. That holds even with
 // a peer that takes only 64 ids per batch, as earlier releases did.
 func TestRoundTrips(t *testing.T) {
-	const messages, maxTrips = 4000, 14 // unpipelined batches of 64 need 70 to fetch and 130 to offer
+	const messages, maxTrips = 4000, 14 // without pipelining, batches of 64 take 70 (fetch) or 130 (offer) trips
 	for name, c := range map[string]struct {
 		empty Side
 		peer  Options
@@ -99,8 +100,8 @@ func TestSlowAccept(t *testing.T) {
 	}
 }
 
-// A slow store lowers the limit on messages in flight, and later sessions and offers keep that limit. Otherwise each
-// would discard messages and fetch them again. The limit grows when the store has recovered.
+// A slow store lowers the limit on messages in flight. The lower limit must persist, or each later transfer would
+// request too many messages, discard some and fetch them again. The limit grows when the store has recovered.
 func TestSlowAcceptIsRemembered(t *testing.T) {
 	const perRound, rounds = 300, 3
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
