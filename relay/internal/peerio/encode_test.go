@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// entriesOf returns a string for each subscription, message and control entry or id in rpc. Tests use it to compare
-// contents, however they are split into RPCs.
+// entriesOf flattens rpc into one string per subscription, message, GRAFT, PRUNE and message id, so that tests can
+// compare contents regardless of RPC boundaries.
 func entriesOf(rpc *pubsubpb.RPC) (all []string) {
 	add := func(kind string, values ...string) {
 		for _, v := range values {

@@ -19,8 +19,8 @@ import (
 
 func framed(rpc []byte) []byte { return append(binary.AppendUvarint(nil, uint64(len(rpc))), rpc...) }
 
-// split reads stream through Frames. It returns the RPCs, the number of admitted messages, and the final error.
-func split(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, err error) {
+// readRPCs reads stream through Frames. It returns the RPCs, the number of admitted messages, and the final error.
+func readRPCs(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, err error) {
 	f := Frames(context.Background(), stream, limit, Reader{Admit: func(_ context.Context, _ int, message bool) error {
 		if message {
 			messages++
@@ -67,18 +67,19 @@ func TestFrames(t *testing.T) {
 		{"no tag", framed([]byte{0}), 0, 0, errMalformedRPC},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			rpcs, messages, err := split(iotest.OneByteReader(bytes.NewReader(c.stream)), 1000)
+			rpcs, messages, err := readRPCs(iotest.OneByteReader(bytes.NewReader(c.stream)), 1000)
 			if len(rpcs) != c.rpcs || messages != c.messages || !errors.Is(err, c.want) {
 				t.Errorf("%d RPCs, %d messages, %v; want %d, %d, %v", len(rpcs), messages, err, c.rpcs, c.messages, c.want)
 			}
 		})
 	}
-	if rpcs, _, err := split(bytes.NewReader(framed(rpc)), len(rpc)-1); len(rpcs) > 0 || err == io.EOF {
+	if rpcs, _, err := readRPCs(bytes.NewReader(framed(rpc)), len(rpc)-1); len(rpcs) > 0 || err == io.EOF {
 		t.Errorf("an RPC over the limit: %d parts, %v", len(rpcs), err)
 	}
 }
 
-// gossipsub reads again after the first error. It must not then get the body of an oversized RPC as further RPCs.
+// gossipsub calls Read again after an error. That call must fail too, or the body of an oversized RPC would be parsed
+// as further RPCs.
 func TestFramesEndAtError(t *testing.T) {
 	rpc := framed(mixedRPC(t))
 	f := Frames(t.Context(), bytes.NewReader(framed(rpc)), len(rpc)-1, Reader{})
@@ -112,7 +113,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(mixedRPC(f))
 	f.Add([]byte{0x10, 1, 0x92, 0, 0x80, 0})
 	f.Fuzz(func(t *testing.T, rpc []byte) {
-		parts, messages, err := split(bytes.NewReader(framed(rpc)), len(rpc))
+		parts, messages, err := readRPCs(bytes.NewReader(framed(rpc)), len(rpc))
 		whole, merged := new(pubsubpb.RPC), new(pubsubpb.RPC)
 		if proto.Unmarshal(rpc, whole) != nil {
 			if err == io.EOF {

@@ -16,7 +16,8 @@ func (c *datedConn) Stat() network.ConnStats {
 	return network.ConnStats{Stats: network.Stats{Opened: c.opened}}
 }
 
-// A greeting, the first RPC on a stream, has NewConn set only on a new connection, where the peer may have restarted.
+// Each stream begins with a greeting RPC. Its Occasion.NewConn, which means that the peer may have restarted, is set
+// only for the first stream of a new connection.
 func TestWhichConnectionIsNew(t *testing.T) {
 	openedAt := func(second int64) *datedConn { return &datedConn{opened: time.Unix(second, 0)} }
 	first := openedAt(2)

@@ -55,7 +55,7 @@ func (q *testQueue) expect(t *testing.T, want map[Step]int64) {
 	}
 }
 
-// send queues the messages numbered from <= i < to.
+// send queues one message for each number in [from, to).
 func (q *testQueue) send(from, to, size int) {
 	for i := from; i < to; i++ {
 		q.push(&pb.RPC{Publish: []*pb.Message{newMessage(i, size)}})
@@ -68,7 +68,7 @@ func newMessage(i, size int) *pb.Message {
 	return m
 }
 
-func number(rpc *pb.RPC) int { return int(binary.BigEndian.Uint64(rpc.GetPublish()[0].GetData())) }
+func numberOf(rpc *pb.RPC) int { return int(binary.BigEndian.Uint64(rpc.GetPublish()[0].GetData())) }
 
 func ihave() *pb.RPC {
 	return &pb.RPC{Control: &pb.ControlMessage{Ihave: []*pb.ControlIHave{{MessageIDs: []string{"id"}}}}}
@@ -85,7 +85,7 @@ type reader struct {
 	in *bufio.Reader
 }
 
-// startWriter writes the queue to near until the test ends or a write fails. It returns a reader of far.
+// startWriter drains the queue into the near end of a pipe in the background, and returns a reader for the far end.
 func (q *testQueue) startWriter(t *testing.T, near, far net.Conn) reader {
 	t.Cleanup(func() { _ = near.Close() })
 	go func() { _ = q.writeTo(t.Context(), near) }()
@@ -141,8 +141,8 @@ func TestWaitingTime(t *testing.T) {
 		if b := q.backlog(nil); b.Drops != 4 || b.Wait != maxWait || b.Stalled != maxWait+time.Millisecond {
 			t.Errorf("backlog %+v", b)
 		}
-		if begun, control, fresh := peer.next(), peer.next(), peer.next(); number(begun) != 0 || !proto.Equal(control, graft()) || number(fresh) != 5 {
-			t.Errorf("written: message %d, %v, message %d", number(begun), control, number(fresh))
+		if begun, control, fresh := peer.next(), peer.next(), peer.next(); numberOf(begun) != 0 || !proto.Equal(control, graft()) || numberOf(fresh) != 5 {
+			t.Errorf("written: message %d, %v, message %d", numberOf(begun), control, numberOf(fresh))
 		}
 		q.push(ihave())
 		if rpc := peer.next(); !proto.Equal(rpc, ihave()) {
@@ -171,7 +171,7 @@ func TestOverload(t *testing.T) {
 					t.Fatal("a link that is behind announces messages")
 				}
 			}
-			waited = time.Since(queued[number(rpc)])
+			waited = time.Since(queued[numberOf(rpc)])
 			time.Sleep(writeTime)
 		}
 		if waited > maxWait/5+2*writeTime || q.backlog(nil).HasRoom(Load{}, true) {
@@ -228,12 +228,12 @@ func TestWriteFails(t *testing.T) {
 		fail(q.onPipe(t))
 		q.greet(Occasion{Since: time.Now()})
 		second := q.onPipe(t)
-		if greeting, again := second.next(), second.next(); len(greeting.GetSubscriptions()) != 1 || number(again) != 0 {
-			t.Errorf("the second stream begins with %v and message %d", greeting, number(again))
+		if greeting, again := second.next(), second.next(); len(greeting.GetSubscriptions()) != 1 || numberOf(again) != 0 {
+			t.Errorf("the second stream begins with %v and message %d", greeting, numberOf(again))
 		}
 		fail(second)
 		fail(q.onPipe(t))
-		if n := number(q.onPipe(t).next()); n != 2 {
+		if n := numberOf(q.onPipe(t).next()); n != 2 {
 			t.Errorf("message %d follows two failures of message 1", n)
 		}
 		synctest.Wait()
@@ -251,7 +251,7 @@ func TestLateRetry(t *testing.T) {
 		_ = stalled.Close()
 		synctest.Wait()
 		q.send(1, 2, 20_000)
-		if n := number(q.onPipe(t).next()); n != 1 {
+		if n := numberOf(q.onPipe(t).next()); n != 1 {
 			t.Errorf("the second stream begins with message %d", n)
 		}
 	})
@@ -314,7 +314,7 @@ func (q *testQueue) writeSizes(delay time.Duration) []int {
 
 func TestWriteSizes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		small, large, narrow := newTestQueue(), newTestQueue(), newTestQueue()
+		small, large, slow := newTestQueue(), newTestQueue(), newTestQueue()
 		small.push(graft())
 		if small.send(0, 100, 100); len(small.writeSizes(0)) != 1 {
 			t.Error("control and small messages that wait together do not share a write")
@@ -322,8 +322,8 @@ func TestWriteSizes(t *testing.T) {
 		if large.send(0, 3, 100_000); len(large.writeSizes(0)) != 3 {
 			t.Error("a fast link does not write each large message at once")
 		}
-		narrow.send(0, 3, 100_000)
-		if sizes := narrow.writeSizes(maxWait/10 + 1); sizes[0] < 100_000 || slices.Max(sizes[1:]) != 4<<10 {
+		slow.send(0, 3, 100_000)
+		if sizes := slow.writeSizes(maxWait/10 + 1); sizes[0] < 100_000 || slices.Max(sizes[1:]) != 4<<10 {
 			t.Errorf("a link that falls behind writes %v", sizes)
 		}
 	})

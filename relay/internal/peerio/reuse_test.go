@@ -60,7 +60,7 @@ func TestBlockedWritesKeepTheirBytes(t *testing.T) {
 			synctest.Wait()
 		}
 		for i, peer := range peers {
-			if got := number(peer.next()); got != i {
+			if got := numberOf(peer.next()); got != i {
 				t.Errorf("peer %d has got the message for peer %d", i, got)
 			}
 		}
