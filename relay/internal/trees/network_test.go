@@ -17,7 +17,7 @@ const (
 	simDegree    = 6
 	publishers   = 10 // the first 10 nodes publish, and never hang, leave or turn hostile
 	maxLinkDelay = 50 * time.Millisecond
-	cacheTTL     = 4 * time.Second // how long gossipsub keeps a message to answer a Want
+	cacheTTL     = 4 * time.Second // how long gossipsub keeps a message to answer an IWANT
 )
 
 var simTopics = []string{"a", "b", "c"}
@@ -29,8 +29,8 @@ const (
 	honest     behaviour = iota
 	hung                 // does nothing
 	withholder           // announces each message as soon as it is published anywhere
-	forger               // delivers half of the messages before any other node, with a random publisher's label
-	closer               // like forger, but with the true label, so receivers close their other links; also sends Close
+	forger               // is first to deliver half of the messages, but labels them as a random publisher's
+	closer               // like forger, but keeps the true label and sends Close for each message
 )
 
 // A sim is a network of Routers in virtual time, with a model of gossipsub and links that deliver in order.
@@ -212,7 +212,7 @@ func (s *sim) receive(n *simNode, c Copy) {
 	s.armTimer(n)
 }
 
-// publish has the publishers take turns on all topics, and runs until nothing is under way.
+// publish sends messages, rotating through publishers and topics, and runs the simulation until no event is left.
 func (s *sim) publish(messages int, every time.Duration) {
 	for i := range messages {
 		s.at(s.now+time.Duration(i)*every, func() {
@@ -228,7 +228,7 @@ func (s *sim) publish(messages int, every time.Duration) {
 	s.run()
 }
 
-// attack lets a hostile node use a message at the moment of its publication.
+// attack makes n, if it is hostile, deliver or announce c as soon as c is published.
 func (s *sim) attack(n *simNode, c Copy) {
 	delivers := n.behaviour >= forger && s.random.IntN(2) == 0
 	for _, l := range n.links {
@@ -257,8 +257,8 @@ func (s *sim) setLink(l *simLink, down, noticed bool) {
 }
 
 // check verifies the package's latency bound for s.sent[first:]. Once an honest node has a message, each honest
-// neighbour on a working link must have it within repair plus three link delays.
-func (s *sim) check(first int, repair time.Duration) {
+// neighbour on a working link must have it within repairTime plus three link delays.
+func (s *sim) check(first int, repairTime time.Duration) {
 	s.t.Helper()
 	checked := 0
 	for _, c := range s.sent[first:] {
@@ -269,7 +269,7 @@ func (s *sim) check(first int, repair time.Duration) {
 					continue
 				}
 				checked++
-				if there, ok := l.to.has[c.ID]; !ok || there.at > here.at+repair+3*l.delay {
+				if there, ok := l.to.has[c.ID]; !ok || there.at > here.at+repairTime+3*l.delay {
 					s.t.Fatalf("message %s was at node %s at %v, and at its neighbour %s: %v, at %v", c.ID, n.name, here.at, l.to.name, ok, there.at)
 				}
 			}
@@ -336,7 +336,7 @@ func TestManyNetworks(t *testing.T) {
 func simulate(t *testing.T, seed uint64, fault func(*sim)) {
 	const round = publishers * 3 // one message of each publisher on each topic
 	s := newSim(t, seed)
-	s.publish(2*round, time.Millisecond) // messages of one label race each other
+	s.publish(2*round, time.Millisecond) // one publisher's messages race each other
 	s.check(0, 0)
 
 	fault(s)

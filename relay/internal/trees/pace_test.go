@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// trickle simulates a parent (the upstream peer in the tree) that sends one message of a backlog
-// every 100 ms. An honest neighbour announces the whole backlog, and answers requests after
-// roundTrip. trickle returns the time of the last request.
+// trickle simulates a node that lacks backlog messages. Its parent (the upstream peer in the tree) sends only one of
+// them every 100 ms. An honest neighbour announces them all, and answers requests after roundTrip. trickle returns the
+// time of the node's last request.
 func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time.Duration) {
 	r := New(maxDelay)
 	missing := make(map[string]bool)
@@ -43,8 +43,8 @@ func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time
 	return lastAsked
 }
 
-// A parent that imitates a slow link delays requests to a fast neighbour by at most a few round trips, and requests to
-// a slow neighbour by at most maxDelay.
+// A parent that feigns a slow link cannot stop the node from asking another neighbour. The requests go out within a few
+// round trips if that neighbour is fast, and within maxDelay otherwise.
 func TestTricklingParent(t *testing.T) {
 	for _, c := range []struct {
 		backlog           int

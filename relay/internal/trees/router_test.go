@@ -16,7 +16,7 @@ import (
 // maxDelay is the value that a relay passes to New by default.
 const maxDelay = 5 * time.Second
 
-// A script drives one Router with text commands. A message whose id begins with "u" has the topic "u", any other "t".
+// A script drives one Router with text commands. Messages are on topic "t", or on "u" if their id begins with "u".
 type script struct {
 	*Router
 	now time.Duration
@@ -311,8 +311,8 @@ func TestTraces(t *testing.T) {
 	}
 }
 
-// A peer that fills the route table with fresh labels evicts idle routes. A busy publisher must keep its route, and a
-// new publisher must still get one.
+// Each new publisher label takes an entry in the route table, so a peer that invents labels evicts idle routes. A busy
+// publisher must keep its route, and a new publisher must still get one.
 func TestFreshLabels(t *testing.T) {
 	s := script{Router: New(maxDelay)}
 	expect := func(step, want string) {
@@ -336,7 +336,7 @@ func TestFreshLabels(t *testing.T) {
 	expect("forward idle B", "sent")
 }
 
-// message.announcedBy can outlive a removed peer. That peer's link must not keep expired messages in memory.
+// message.announcedBy can still point to a removed peer's link, which must not keep expired messages in memory.
 func TestRemovedLinksKeepNothing(t *testing.T) {
 	s := script{Router: New(maxDelay)}
 	for _, step := range []string{"first old A 7", "close old B", "forward old B", "wait 10ms", "first new A 7", "have new B", "remove B", "wait 9995ms"} {
