@@ -138,8 +138,8 @@ func delayWithStall(i int) time.Duration {
 	return 100 * time.Microsecond
 }
 
-// A receiver's stall of 1 s must show in the latencies of an open loop, which sends at a fixed rate. A closed loop
-// (rate 0) waits for deliveries before it sends more, and so hides the stall (coordinated omission).
+// If the receiver stalls for 1 s, an open loop (fixed send rate) must report high latencies. A closed loop (rate 0)
+// waits for deliveries before it sends more, and so hides the stall (coordinated omission).
 func TestStallShows(t *testing.T) {
 	const messages = 4000
 	for _, rate := range []float64{1000, 0} {
@@ -166,8 +166,8 @@ func TestStallShows(t *testing.T) {
 	}
 }
 
-// A blocked Publish delays later sends. The delay must show in dueToApp, which starts at a message's scheduled time,
-// and not in sentToApp, which starts at the actual send.
+// A blocked Publish delays later sends. The delay must show in the latency from the scheduled send time (dueToApp), but
+// not in the latency from the actual send (sentToApp).
 func TestBlockedPublishShows(t *testing.T) {
 	const messages = 4000
 	withFakeTime(t, messages, func(t *testing.T, s *stubTarget) {
@@ -180,7 +180,7 @@ func TestBlockedPublishShows(t *testing.T) {
 		if d.dueToApp.At(99) < 500*time.Millisecond || d.sentToApp.At(99) >= 500*time.Millisecond {
 			t.Errorf("p99 from the intended time %v, from the send %v", d.dueToApp.At(99), d.sentToApp.At(99))
 		}
-		// A send is late if it misses its time by over 1 ms (1/rate). The last one due during the stall does not.
+		// 1000 sends are due during the stall. The last is delayed by only 1 ms (1/rate), which does not count as late.
 		if d.numLate < 990 || d.numLate > 999 {
 			t.Errorf("%d messages were late, want those of one second but the last", d.numLate)
 		}

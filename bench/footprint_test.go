@@ -28,7 +28,7 @@ func TestRunThatCannotFitIsRefused(t *testing.T) {
 	}
 }
 
-// The heap must hold all payloads of a run only if Options.WholeRuns is set.
+// The heap must not grow with the number of messages, unless Options.WholeRuns generates them all in advance.
 func TestHarnessKeepsNoPayloads(t *testing.T) {
 	if ranInSubprocess(t) {
 		return

@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// expectReasons runs the arms (benchmark variants) of o. want maps each arm's Path to a substring of the reason why its
-// run must be invalid, or to "" if the run must be valid.
+// expectReasons runs o and checks why each run is invalid. want maps the Path of each arm (benchmark variant) to a
+// substring of the expected reason, or to "" for a valid run.
 func expectReasons(t *testing.T, o Options, want map[string]string) {
 	t.Helper()
 	r, err := Run(t.Context(), o)
@@ -33,10 +33,10 @@ func expectReasons(t *testing.T, o Options, want map[string]string) {
 type scripted struct {
 	failsAt    string                      // the call that fails; "Nodes 2" is the second call of Nodes
 	deliveries map[int][]int               // deliveries[i] is delivered in place of message i
-	measured   verdict.Node                // added to the result of Nodes after the warm-up
+	extraStats verdict.Node                // added to the result of Nodes after the warm-up
 	onDrain    func(context.Context) error // runs after the last delivery
 	onClose    func(*scripted)
-	closesAt   string // the call that closes out, in the format of failsAt
+	closesAt   string // the call that closes the out channel; same format as failsAt
 
 	calls     map[string]int
 	out       chan Delivery
@@ -74,7 +74,7 @@ func (s *scripted) Publish(_ context.Context, i int) error {
 func (s *scripted) Nodes(context.Context) ([]Account, error) {
 	var n verdict.Node
 	if s.calls["Nodes"] > 0 {
-		n = s.measured
+		n = s.extraStats
 	}
 	n.Name, n.Role = "N", verdict.RoleAll
 	n.Delivered += s.delivered
@@ -137,10 +137,10 @@ func TestEachStepCanInvalidateARun(t *testing.T) {
 		"unload":         {scripted{failsAt: "load 4"}, "load 4"},
 
 		"account":      {scripted{failsAt: "Nodes 2"}, "Nodes 2"},
-		"dropped":      {scripted{measured: verdict.Node{Dropped: 1}}, "node N dropped 1"},
-		"rejected":     {scripted{measured: verdict.Node{Rejected: 1}}, "node N rejected 1"},
-		"too-few":      {scripted{measured: verdict.Node{Delivered: -1}}, "node N delivered 9 of 10"},
-		"too-many":     {scripted{measured: verdict.Node{Delivered: 1}}, "node N delivered 11 of 10"},
+		"dropped":      {scripted{extraStats: verdict.Node{Dropped: 1}}, "node N dropped 1"},
+		"rejected":     {scripted{extraStats: verdict.Node{Rejected: 1}}, "node N rejected 1"},
+		"too-few":      {scripted{extraStats: verdict.Node{Delivered: -1}}, "node N delivered 9 of 10"},
+		"too-many":     {scripted{extraStats: verdict.Node{Delivered: 1}}, "node N delivered 11 of 10"},
 		"verify":       {scripted{failsAt: "Verify 1"}, "Verify 1"},
 		"close":        {scripted{failsAt: "Close 1"}, "Close 1"},
 		"again":        {scripted{deliveries: map[int][]int{9: {9, 9}}}, "message 9 was delivered again after the run"},

@@ -35,8 +35,8 @@ func TestLatencies(t *testing.T) {
 	}
 }
 
-// A percentile's rank must be rounded up, not to the nearest integer. The test tries each number of values, because
-// only some show the difference: the p99 of 51 values has rank 50.49.
+// A percentile's rank must be rounded up, not to the nearest integer. The two differ only for some sample sizes (the
+// p99 of 51 values has rank 50.49), so the test tries every size up to 2000.
 func TestLatencyRanks(t *testing.T) {
 	l := newLatencies()
 	for n := 1; n <= 2000; n++ { // each value equals its rank, and is small enough to be stored exactly

@@ -58,8 +58,8 @@ func TestRecycledWorkloadIsTheSame(t *testing.T) {
 	}
 }
 
-// A write to shared wire bytes must invalidate the run even if another Target wraps the built-in one. The test uses the
-// baseline path, where only CheckSharing notices the write.
+// Modifying a message's shared wire bytes must invalidate the run, even if another Target wraps the built-in one. The
+// test uses the relay's baseline path, where no check but Options.CheckSharing can detect the change.
 func TestWrappedTargetReportsAWriter(t *testing.T) {
 	o := tinyOptions(Micro, "baseline")
 	o.CheckSharing = true

@@ -38,8 +38,9 @@ func TestMesh(t *testing.T) {
 		nodes := float64(o.Nodes)
 		for _, run := range r.Runs {
 			sample := func(metric string) float64 { return r.Sample(run, metric, 0) }
-			copies, first := sample(verdict.CopiesReceived), (nodes-1)/nodes
-			if run.IsLine() && copies != first || !run.IsLine() && !(copies > 2 && copies <= float64(o.Degree)-first) {
+			copies, receiverShare := sample(verdict.CopiesReceived), (nodes-1)/nodes
+			if run.IsLine() && copies != receiverShare ||
+				!run.IsLine() && !(copies > 2 && copies <= float64(o.Degree)-receiverShare) {
 				t.Errorf("%s: %v copies received per delivery", run.Name(), copies)
 			}
 			if run.IsWaku() != (network == relay.NetworkWaku) || !run.IsLine() && (len(run.Nodes) != o.Nodes || run.Counted != nil) {
@@ -56,14 +57,14 @@ func TestMesh(t *testing.T) {
 			case "baseline":
 				want = map[string]float64{
 					verdict.AtSite(verdict.DeliveryDecodes, "relay.on_recv"): copies, verdict.AtSite(verdict.DeliveryHashes, "relay.on_send"): copies,
-					verdict.AtSite(verdict.DeliveryDecodes, "relay.validator"): first,
+					verdict.AtSite(verdict.DeliveryDecodes, "relay.validator"): receiverShare,
 				}
 			case "zerocopy":
 				// Duplicates cost nothing: one node publishes the message, and the others relay its first copy.
 				perDelivery := func(metric string) float64 {
 					published := locktest.Count(t, verdict.Series{Scenario: Macro, Path: "zerocopy+waku"}, "A", metric)
 					relayed := locktest.Count(t, verdict.Series{Scenario: Mesh, Path: "zerocopy+waku+line"}, "", metric)
-					return published/nodes + first*relayed
+					return published/nodes + receiverShare*relayed
 				}
 				want = map[string]float64{verdict.DeliveryDecodes: perDelivery("decodes/msg"), verdict.DeliveryHashes: perDelivery("hashes/msg")}
 			}
@@ -73,7 +74,7 @@ func TestMesh(t *testing.T) {
 				}
 			}
 		}
-		// msgpath.lock was made with a shorter line, but the counts do not depend on the length.
+		// The expected counts in msgpath.lock come from a shorter chain of nodes, but hold for any length.
 		checkCounts(t, r.Only(func(s verdict.Series, _ int) bool { return s.IsLine() }))
 	}
 }
@@ -121,7 +122,7 @@ func TestMeshRunIsInvalidIfOneNodeMissesOneMessage(t *testing.T) {
 	}
 }
 
-// The driver must finish without waiting for nodes whose validators block. Nodes must then let them catch up.
+// The driver must not wait for nodes whose validators block. A later call of Target.Nodes must let them catch up.
 func TestHungNodes(t *testing.T) {
 	t.Parallel()
 	arms, _ := delayedLinkArms()

@@ -22,8 +22,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Forwarding to more peers, or on more topics, must cost the publisher A and the receiver B no extra encode or copy. No
-// peer of B may do more work than B.
+// More peers or topics must not add encodes or copies on the publisher A or the receiver B. The extra peers, to which B
+// forwards, must do no more work than B.
 func TestPeersAreNotEncodedFor(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	o := smallOptions()
@@ -243,7 +243,7 @@ func TestLostPushIsTold(t *testing.T) {
 
 func TestAlteredPushIsFound(t *testing.T) {
 	sent := generateAll(1, DefaultProfile(), 2, time.Unix(1, 0), 0)
-	target := newBatch(0, sent)
+	sentBatch := newBatch(0, sent)
 	wrap := func(topic string, alter func(*pb.WakuMessage)) *message.Envelope {
 		m := proto.CloneOf(sent[1])
 		alter(m)
@@ -253,7 +253,7 @@ func TestAlteredPushIsFound(t *testing.T) {
 		}
 		return env
 	}
-	if i, err := target.identifyUnaltered(wrap(PubsubTopic, func(*pb.WakuMessage) {}), []string{PubsubTopic}); i != 1 || err != nil {
+	if i, err := sentBatch.identifyUnaltered(wrap(PubsubTopic, func(*pb.WakuMessage) {}), []string{PubsubTopic}); i != 1 || err != nil {
 		t.Errorf("unaltered: %d, %v", i, err)
 	}
 	for name, env := range map[string]*message.Envelope{
@@ -265,7 +265,7 @@ func TestAlteredPushIsFound(t *testing.T) {
 		"number":    wrap(PubsubTopic, func(m *pb.WakuMessage) { m.Payload[7] = 9 }),
 		"no number": wrap(PubsubTopic, func(m *pb.WakuMessage) { m.Payload = nil }),
 	} {
-		if _, err := target.identifyUnaltered(env, []string{PubsubTopic}); err == nil {
+		if _, err := sentBatch.identifyUnaltered(env, []string{PubsubTopic}); err == nil {
 			t.Errorf("another %s: not found", name)
 		}
 	}

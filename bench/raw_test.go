@@ -7,8 +7,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Gossipsub's outbound queue must not drop messages at the largest Options.Window (messages in flight). The link's
-// delay keeps most of them in the publisher's queue, where each also needs a slot for its IDONTWANT.
+// Gossipsub's outbound queue must not overflow at the largest Options.Window (messages in flight). On a slow link, most
+// messages wait in the publisher's queue, and each needs a second slot for its IDONTWANT.
 func TestBareGossipsubHoldsTheLargestWindow(t *testing.T) {
 	o := tinyOptions(Macro, PathRaw)
 	o.Window, o.Messages = relay.DefaultSubscription, relay.DefaultSubscription

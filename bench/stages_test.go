@@ -22,7 +22,7 @@ func (s *slowStage) run() {
 	s.finished.Add(1)
 }
 
-// slowInbox runs a slowStage in a node's inbox stage, which comes after the archive and the sync set.
+// slowInbox is a node.Delivery whose Handles is slow. A node calls Handles after it has archived a message.
 type slowInbox struct {
 	node.Delivery
 	stage *slowStage

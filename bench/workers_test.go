@@ -26,7 +26,7 @@ func workerOptions(archive string) Options {
 	return o
 }
 
-// serveAsWorker is a worker's main function. At the last message of a micro run it logs "GOMAXPROCS@allowed CPUs".
+// serveAsWorker is a worker's main function. At the end of a single-node run, it logs GOMAXPROCS and its CPU affinity.
 func serveAsWorker(archive string) error {
 	if strings.Contains(os.Getenv("GODEBUG"), "madvdontneed=0,") {
 		return errors.New("the worker of a cold run keeps its heap mapped")
@@ -80,6 +80,7 @@ func TestWorkerWithOtherSettingsIsRefused(t *testing.T) {
 	}
 }
 
+// A twin is a second, identical run, made to measure timing noise.
 func TestInvalidTwinInvalidatesTheRun(t *testing.T) {
 	valid, invalid := verdict.Record{Runs: []verdict.Run{{}}}, verdict.Record{Runs: []verdict.Run{{Unusable: "lost"}}}
 	for _, got := range []verdict.Record{withTwinTime(valid, invalid), withTwinTime(invalid, valid)} {

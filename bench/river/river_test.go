@@ -3,7 +3,7 @@
 //
 //	GOWORK=off go test -bench=. -benchtime=5x
 //
-// Each round drains River's jobs and then as many messages. The reported rates and their ratio are
+// Each round times River and then delivery on equal backlogs. The reported rates and their ratio are
 // medians of the rounds. A benchmark fails if its ratio is below the goal. Inserting the backlog is not timed.
 package river
 
@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	riverWorkers = 2000 // with 100 River is slower
+	riverWorkers = 2000 // River is slower with 100 workers
 	connections  = 12
 	insertEffect = "INSERT INTO effects (number) VALUES ($1)"
 )
@@ -38,7 +38,7 @@ type mode struct {
 	name      string
 	backlog   int     // number of messages, and of River jobs
 	batch     int     // Options.Batch; all other options have their defaults
-	writes    bool    // whether a handler inserts a row in the transaction that completes its job, or does nothing
+	writes    bool    // whether handlers insert a row, by default in the transaction that completes the job
 	outsideTx bool    // whether River's worker inserts its row outside the transaction (at-least-once semantics)
 	goal      float64 // minimum ratio of delivery's rate to River's
 }

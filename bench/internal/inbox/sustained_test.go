@@ -105,8 +105,8 @@ func TestPoolWaitsLeaveOutTheSetUp(t *testing.T) {
 	}
 }
 
-// judge must report a backlog that exceeds half of the surplus: the messages that arrive beyond what the workers can
-// handle. Here the second load has a surplus of 3 s × (300 - 200)/s = 300.
+// judge must set Observed.Backlog if the backlog exceeds half of the surplus (arrivals minus what the workers can
+// handle). The second scenario has a surplus of 3 s × (300 - 200)/s = 300 messages.
 func TestJudge(t *testing.T) {
 	for _, tt := range []struct {
 		backlog, queue         int
