@@ -30,8 +30,7 @@ func TestOneAPI(t *testing.T) {
 	}
 }
 
-// exportedAPI maps each exported name in file to its documentation, followed by its signature for a function, or by its
-// keyword (const, type or var) otherwise.
+// exportedAPI maps each exported name in file to its doc comment plus its signature, or plus "const", "type" or "var".
 func exportedAPI(t *testing.T, file string) map[string]string {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)

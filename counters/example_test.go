@@ -16,7 +16,7 @@ func Example() {
 		counters.Hash(node, siteExample, 64_960)
 	}
 
-	// A build without the tag has no counts: say "n/a", not 0.
+	// A build without the tag msgpathcounters has no counts: say "n/a", not 0.
 	got := "n/a"
 	if counters.Enabled {
 		total := counters.Total(counters.Since(before, counters.Load(node)))

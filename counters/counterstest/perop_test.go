@@ -196,8 +196,8 @@ func TestPerOpWithLoop(t *testing.T) {
 	})
 }
 
-// A second report of a Set must zero the metrics that only the first report had. Both calls of PerOp precede the
-// reports here, so no b.ResetTimer deletes those metrics.
+// If a Set is reported twice, metrics that appear only in the first report must become 0. The test calls PerOp twice
+// before reporting, because PerOp calls b.ResetTimer, which would delete those metrics anyway.
 func TestPerOpWithdrawsReplacedMetrics(t *testing.T) {
 	want := wantMetrics(1)
 	for _, unit := range []string{"hashed-B/op", "counterstest_test.a:hashes/op", "counterstest_test.a:hashed-B/op"} {
@@ -264,9 +264,9 @@ func BenchmarkEarlyCleanup(b *testing.B) {
 	report = counterstest.PerOp(b, counters.New())
 }
 
-// If a cleanup reports too late, the error must explain the order of cleanups. Advising defer is not enough, because a
-// cleanup may have to drain a worker before it reports. The benchmark runs in a subprocess, because testing.Benchmark
-// discards error messages.
+// A cleanup registered before PerOp runs too late to report the counts, and the error must say how to fix that.
+// Suggesting defer is not enough: a user may need the cleanup to drain a worker first. The benchmark runs in a
+// subprocess, because testing.Benchmark discards error messages.
 func TestPerOpNamesOrderOfCleanups(t *testing.T) {
 	const name, advice = "BenchmarkEarlyCleanup", "register the cleanup that calls it after PerOp"
 	out, err := exec.Command(os.Args[0], "-test.run=^$", "-test.bench="+name, "-test.benchtime=1x", name).CombinedOutput()
@@ -275,7 +275,7 @@ func TestPerOpNamesOrderOfCleanups(t *testing.T) {
 	}
 }
 
-// An allocation budget is derived from a short run. Allocations by the counters would inflate it and hide a regression.
+// Users derive allocation budgets from short runs. If PerOp added allocations, the budgets could hide a regression.
 func TestPerOpAddsNoAllocations(t *testing.T) {
 	fewest := uint64(math.MaxUint64)
 	for range 5 { // take the minimum, because MemBytes includes the runtime's own allocations
@@ -297,7 +297,7 @@ func TestPerOpKeepsNothingAfterRun(t *testing.T) {
 	func() {
 		held := new([64]byte)
 		runtime.SetFinalizer(held, func(*[64]byte) { close(freed) })
-		benchmark(t, "1x", func(b *testing.B) { // held stays reachable through this closure as long as b does
+		benchmark(t, "1x", func(b *testing.B) { // b references this closure, and so keeps held alive
 			defer counterstest.PerOp(b, counters.New())()
 			held[0]++
 		})
