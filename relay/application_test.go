@@ -47,7 +47,7 @@ func TestApplicationIsWaitedFor(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				// The store's queue alone could overflow the application's.
 				o := Options{AllowNoPeers: true, Subscription: queue, Application: []Stage{sleepStage(500 * time.Millisecond)}}
-				n, stop := startBehindStore(t, o, 4*queue, time.Millisecond)
+				n, stop := startWithAsyncStore(t, o, 4*queue, time.Millisecond)
 				finish := n.runApplication()
 				send(n)
 				stop()

@@ -20,25 +20,25 @@ import (
 // node still answers that peer's IHAVEs.
 func TestBackoffOutlastsRestart(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const later, other = topicB, "/waku/2/rs/0/2"
-		o := Options{Network: NetworkWaku, Topics: []string{topicA, later}, BackoffFile: filepath.Join(t.TempDir(), "backoffs")}
-		before := start(t, o)
+		const joinedLater, unpruned = topicB, "/waku/2/rs/0/2"
+		o := Options{Network: NetworkWaku, Topics: []string{topicA, joinedLater}, BackoffFile: filepath.Join(t.TempDir(), "backoffs")}
+		crashed := start(t, o)
 		h := p2ptest.Host(t)
-		listenOn(t, h, before).write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{
-			{TopicID: proto.String(topicA)}, {TopicID: proto.String(later), Backoff: proto.Uint64(600)},
+		listenOn(t, h, crashed).write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{
+			{TopicID: proto.String(topicA)}, {TopicID: proto.String(joinedLater), Backoff: proto.Uint64(600)},
 		}}})
 		p2ptest.Poll(t, "the file", func() bool { _, err := os.Stat(o.BackoffFile); return err == nil })
 
-		o.Topics = []string{topicA, other}
+		o.Topics = []string{topicA, unpruned}
 		n := start(t, o) // like a crash: the first node has not saved its backoffs at shutdown
 		l := listenOn(t, h, n)
-		l.write(&pubsubpb.RPC{Subscriptions: subOpts(true, topicA, later)})
+		l.write(&pubsubpb.RPC{Subscriptions: subOpts(true, topicA, joinedLater)})
 		n.awaitPeers(1)
-		if err := n.Join(later); err != nil {
+		if err := n.Join(joinedLater); err != nil {
 			t.Fatal(err)
 		}
-		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(later), MessageIDs: []string{"id"}}}}})
-		l.subscribe(other) // a wrong GRAFT would come in the same heartbeat as this topic's
+		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(joinedLater), MessageIDs: []string{"id"}}}}})
+		l.subscribe(unpruned) // has no backoff; any GRAFT that violates one would come in the same heartbeat
 		var controls []string
 		l.await("IWANT, or no GRAFT", func(rpc *pubsubpb.RPC) bool {
 			for _, graft := range rpc.GetControl().GetGraft() {
@@ -47,9 +47,9 @@ func TestBackoffOutlastsRestart(t *testing.T) {
 			for _, want := range rpc.GetControl().GetIwant() {
 				controls = append(controls, "want "+want.GetMessageIDs()[0])
 			}
-			return slices.Contains(controls, "graft "+other) && slices.Contains(controls, "want id")
+			return slices.Contains(controls, "graft "+unpruned) && slices.Contains(controls, "want id")
 		})
-		if slices.Contains(controls, "graft "+topicA) || slices.Contains(controls, "graft "+later) {
+		if slices.Contains(controls, "graft "+topicA) || slices.Contains(controls, "graft "+joinedLater) {
 			t.Errorf("grafted during a backoff: %q", controls)
 		}
 	})
@@ -78,8 +78,8 @@ func TestBackoffOfOwnPrune(t *testing.T) {
 	})
 }
 
-// While a stopping node waits for a slow peer, gossipsub opens a new stream to a peer that has read everything. A PRUNE
-// on that stream would start a backoff that the node has not saved for its next run.
+// A stopping node must send no PRUNE, because it would not save that backoff for its next run. Here a slow peer delays
+// Close, so that gossipsub has time to open a new stream to another peer.
 func TestNoPruneAtStop(t *testing.T) {
 	for _, network := range []Network{NetworkMsgpath, NetworkWaku} {
 		t.Run(network.String(), func(t *testing.T) {

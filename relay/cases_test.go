@@ -77,7 +77,7 @@ func TestSizeLimit(t *testing.T) {
 	const limit = 150 * 1024
 	a, b := pair(t, Options{}, Options{})
 	want := a.publish(topicA, sampleOfSize(t, limit))
-	b.passed.wait(t, "deliveries", 1)
+	b.deliveries.wait(t, "deliveries", 1)
 	if got := b.delivered(); !slices.Equal(got, []message.Hash{want}) {
 		t.Errorf("delivered %v, want %v", got, want)
 	}
@@ -101,7 +101,7 @@ func TestSameBytesOnTwoTopics(t *testing.T) {
 	for i, name := range topics {
 		a.waitMesh(name, 1)
 		hashes = append(hashes, a.publish(name, sample(0, 100)))
-		b.passed.wait(t, "deliveries", i+1)
+		b.deliveries.wait(t, "deliveries", i+1)
 	}
 	if got := b.delivered(); hashes[0] == hashes[1] || !slices.Equal(got, hashes) {
 		t.Errorf("published %v, delivered %v", hashes, got)
@@ -121,10 +121,10 @@ func TestCopiesInParallel(t *testing.T) {
 	g.open()
 	n.awaitValidation(t, topicA)
 	n.closeAndCheck()
-	if n.passed.load() != 1 || len(store.stored) != 1 || store.known != 0 {
-		t.Errorf("handled %d times, stored %d, stored before %d", n.passed.load(), len(store.stored), store.known)
+	if n.deliveries.load() != 1 || len(store.stored) != 1 || store.known != 0 {
+		t.Errorf("handled %d times, stored %d, stored before %d", n.deliveries.load(), len(store.stored), store.known)
 	}
-	validations := uint64(g.waiting.load()) // not assumed to be 1
+	validations := uint64(g.waiting.load()) // the test allows more than one copy to be validated
 	if got := bySite(counters.Load(counts))[locktest.SiteName(siteValidator)].Decodes; counters.Enabled && got != validations {
 		t.Errorf("%d validations, %d decodes", validations, got)
 	}
@@ -169,7 +169,7 @@ func TestPublishAfterIgnore(t *testing.T) {
 	n.seen[Received].wait(t, "copies", 1)
 	n.awaitValidation(t, topicA)
 	n.publish(topicA, sample(0, 8))
-	n.passed.wait(t, "deliveries", 1)
+	n.deliveries.wait(t, "deliveries", 1)
 	n.closeAndCheck()
 	if s := n.stats(topicA); calls.Load() != 2 || s.Causes[RejectIgnored] != 1 || s.Delivered != 1 {
 		t.Errorf("validators ran %d times: %+v", calls.Load(), s)
@@ -193,8 +193,8 @@ func TestPublishSoak(t *testing.T) {
 				})
 			}
 			publishing.Wait()
-			a.passed.wait(t, "own deliveries", workers*each)
-			b.passed.wait(t, "deliveries", workers*each)
+			a.deliveries.wait(t, "own deliveries", workers*each)
+			b.deliveries.wait(t, "deliveries", workers*each)
 			a.closeAndCheck()
 			b.closeAndCheck()
 			if s := b.stats(topicA); s.Delivered != workers*each || s.Received != s.Delivered {
@@ -211,19 +211,19 @@ func TestOneLocalDelivery(t *testing.T) {
 		a.publish(topicA, sample(i, 8))
 		b.publish(topicA, sample(100+i, 8))
 	}
-	a.passed.wait(t, "deliveries to A", 10)
-	b.passed.wait(t, "deliveries to B", 10)
+	a.deliveries.wait(t, "deliveries to A", 10)
+	b.deliveries.wait(t, "deliveries to B", 10)
 	a.closeAndCheck()
 	b.closeAndCheck()
 	for _, n := range []*node{a, b} {
-		if s := n.stats(topicA); s.Delivered != 10 || s.Received != 5 || n.passed.load() != 10 {
+		if s := n.stats(topicA); s.Delivered != 10 || s.Received != 5 || n.deliveries.load() != 10 {
 			t.Errorf("5 published, 5 received: %+v", s)
 		}
 	}
 }
 
-// Each validator runs once per message, even in concurrent validations. The slices have spare capacity because
-// logos-messaging/logos-delivery-go's topicValidator appended to a slice that topics shared.
+// Each validator runs once per message, even in concurrent validations. The validator slices have spare capacity to
+// expose an append to a shared slice, a bug that topicValidator had in logos-messaging/logos-delivery-go.
 func TestEveryValidatorOnce(t *testing.T) {
 	const parallel = 8
 	var together sync.WaitGroup
@@ -252,7 +252,7 @@ func TestEveryValidatorOnce(t *testing.T) {
 	for i := range parallel {
 		dial(t, n).send(topicB, encode(t, sample(i, 8)))
 	}
-	n.passed.wait(t, "deliveries", parallel)
+	n.deliveries.wait(t, "deliveries", parallel)
 	if len(calls) != 3*parallel {
 		t.Errorf("validators ran for %d pairs of validator and message, want %d", len(calls), 3*parallel)
 	}
@@ -276,7 +276,7 @@ func TestReplyFromStage(t *testing.T) {
 	}
 	n = start(t, Options{AllowNoPeers: true, Subscription: 1, Stages: []Stage{reply}})
 	n.publish(topicA, sample(0, 8))
-	n.passed.wait(t, "deliveries", 20)
+	n.deliveries.wait(t, "deliveries", 20)
 }
 
 // checkUnmodified detects a changed message. The other tests rely on it, through node.lastStage.

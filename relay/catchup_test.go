@@ -16,7 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// A slowHost delays incoming streams, so that its own stream opens first. That stream pauses after its first write.
+// A slowHost delays inbound streams, so that its outbound stream opens first. The outbound stream pauses after its
+// first write.
 type slowHost struct{ host.Host }
 
 func (h slowHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
@@ -44,8 +45,8 @@ func (s slowStream) Write(b []byte) (int, error) {
 	return s.Stream.Write(b)
 }
 
-// A greeting is the RPC with a node's subscriptions. Here a second one is sent after the mesh has formed, while
-// messages are queued. It must not make the peer request those messages and get them twice.
+// A node repeats its greeting (the RPC with its subscriptions) while messages are queued for a mesh peer. The peer must
+// not be led to request those messages, or it would get them twice.
 func TestSecondGreetingBringsNoCopies(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		a, b := startOn(t, slowHost{p2ptest.Host(t)}, Options{}), start(t, Options{})
@@ -82,8 +83,9 @@ func TestSecondGreetingGetsNoCatchUp(t *testing.T) {
 	})
 }
 
-// gossipsub lags: it reads a subscription from the peer's old stream after the new stream has begun, and then forgets
-// it. The subscription on the new stream looks like a repeat, but the peer must get an IHAVE of what it has missed.
+// A peer that replaces its stream must get an IHAVE of what it has missed, even if gossipsub lags. Here gossipsub
+// handles a subscription from the old stream after the new stream has opened, and then forgets it. The node must not
+// mistake the subscription on the new stream for a mere repeat.
 func TestCatchUpBehindALaggingRouter(t *testing.T) {
 	for name, endsFirst := range map[string]bool{"the old stream is replaced": false, "the old stream has ended": true} {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +114,7 @@ func TestCatchUpBehindALaggingRouter(t *testing.T) {
 
 				missed := encode(t, sample(1, 8))
 				publisher.send(topicA, missed)
-				n.passed.wait(t, "deliveries", 2)
+				n.deliveries.wait(t, "deliveries", 2)
 				replacement.subscribe(topicA)
 				l.awaitHave(GossipID(topicA, missed))
 			})

@@ -25,8 +25,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A batch is n messages, with the total bytes that it takes to encode or decode them, hash them, compute their gossip
-// ids, and copy their payloads. idHashed includes the payloads: see withSharedDigest.
+// A batch sums up n messages. The other fields are the bytes processed if each message is encoded (or decoded), hashed,
+// given a gossip id, and copied once. idHashed includes the payloads: see withSharedDigest.
 type batch struct{ n, encoded, hashed, idHashed, copied uint64 }
 
 func (b *batch) add(m *pb.WakuMessage, topic string) {
@@ -47,8 +47,8 @@ func (b batch) withSharedDigest(t *testing.T, path Path, a message.Algorithm, no
 	return b
 }
 
-// sharesDigest reports whether, according to msgpath.lock, a node of the macro scenario hashes each payload once for
-// both the gossip id and the message hash. The id is then charged only for the bytes outside the payload.
+// sharesDigest reports whether a node hashes each payload only once, for both the gossip id and the message hash. The
+// id's count then excludes the payload. node is "A" (publisher) or "B" (receiver) of msgpath.lock's macro scenario.
 func sharesDigest(t *testing.T, path Path, node string) bool {
 	t.Helper()
 	series := verdict.Series{Scenario: "macro", Path: path.String()}
@@ -131,9 +131,9 @@ func testCounts(t *testing.T, path Path, hash message.Algorithm, level slog.Leve
 		m.Meta = []byte("meta")
 		sent.add(m, topicA)
 		hashes = append(hashes, a.publish(topicA, m))
-		b.passed.wait(t, "deliveries to B", i+1)
+		b.deliveries.wait(t, "deliveries to B", i+1)
 	}
-	a.passed.wait(t, "deliveries to A", len(hashes))
+	a.deliveries.wait(t, "deliveries to A", len(hashes))
 	a.seen[Sent].wait(t, "copies sent", len(hashes))
 	if diff := cmp.Diff(hashes, b.delivered()); diff != "" {
 		t.Errorf("hashes published and delivered differ: %s", diff)
@@ -203,7 +203,7 @@ func TestInjectCounts(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if got := n.stats(topicA); got.Delivered != 10 || got.Received != 10 || n.passed.load() != 10 {
+			if got := n.stats(topicA); got.Delivered != 10 || got.Received != 10 || n.deliveries.load() != 10 {
 				t.Errorf("10 injected: %+v", got)
 			}
 			if n.seen[Received].load()+n.seen[Validated].load()+n.seen[Sent].load() != 0 {
@@ -223,8 +223,8 @@ func gossipMessage(topic string, data []byte) *pubsub.Message {
 	return &pubsub.Message{Message: &pubsubpb.Message{Topic: proto.String(topic), Data: data}}
 }
 
-// Observers get the same events on every path. Only PathBaseline, which decodes for each event, also gives them the
-// message and, except for Received, its hash.
+// Observers get the same events on every path. Only PathBaseline sets Observation.Message, and also Observation.Hash
+// for Validated and Sent.
 func TestObservations(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -241,7 +241,7 @@ func TestObservations(t *testing.T) {
 				a, b := pair(t, Options{Path: path, Observers: []Observer{observe}}, Options{Path: path, Observers: []Observer{observe}})
 				m := sample(0, 100)
 				a.publish(topicA, m)
-				b.passed.wait(t, "deliveries", 1)
+				b.deliveries.wait(t, "deliveries", 1)
 				a.seen[Sent].wait(t, "copies sent", 1)
 				size, decoded := proto.Size(m), path == PathBaseline
 				want := map[Event]observed{

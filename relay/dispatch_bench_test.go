@@ -10,9 +10,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// BenchmarkInject takes one received message of 50 kB through validator, handler
-// and dispatch, with two consumers that ask for the hash, at each path. In the
-// counting build it reports decodes and hashes too.
+// BenchmarkInject takes a 50 kB message through the validator, a store and a stage; the last two ask for its hash. With
+// the tag msgpathcounters it also reports decodes and hashes.
 func BenchmarkInject(b *testing.B) {
 	for _, path := range paths {
 		b.Run("path="+path.String(), func(b *testing.B) {

@@ -18,7 +18,7 @@ func TestCloseDrains(t *testing.T) {
 	if err := a.host.Close(); err != nil {
 		t.Fatal(err)
 	}
-	b.passed.wait(t, "deliveries", messages)
+	b.deliveries.wait(t, "deliveries", messages)
 }
 
 // A burst that fits into the stream's flow-control window leaves the outbound queue empty. Close must still wait until
@@ -34,6 +34,6 @@ func TestCloseWaitsForSlowPeer(t *testing.T) {
 		if err := a.host.Close(); err != nil {
 			t.Fatal(err)
 		}
-		b.passed.wait(t, "deliveries", messages)
+		b.deliveries.wait(t, "deliveries", messages)
 	})
 }

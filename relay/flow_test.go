@@ -24,7 +24,7 @@ import (
 // startImpatient starts a node with a short stallTimeout.
 func startImpatient(t testing.TB, o Options) *node {
 	t.Helper()
-	n := unstarted(t, p2ptest.Host(t), o)
+	n := newNode(t, p2ptest.Host(t), o)
 	n.stallTimeout = 50 * time.Millisecond
 	return n.run()
 }
@@ -58,8 +58,8 @@ func (n *node) burst(from, to, size int) {
 	}
 }
 
-// expectAll waits until each node has delivered that many messages, and checks that none has dropped any.
-func expectAll(t *testing.T, messages int, nodes ...*node) {
+// expectNoLoss waits until each node has delivered that many messages, and checks that none has dropped any.
+func expectNoLoss(t *testing.T, messages int, nodes ...*node) {
 	t.Helper()
 	defer func() {
 		for i, n := range nodes {
@@ -69,7 +69,7 @@ func expectAll(t *testing.T, messages int, nodes ...*node) {
 		}
 	}()
 	for _, n := range nodes {
-		n.passed.wait(t, "deliveries", messages)
+		n.deliveries.wait(t, "deliveries", messages)
 	}
 }
 
@@ -92,11 +92,11 @@ func TestBurst(t *testing.T) {
 	connect(t, b, a)
 	connect(t, b, c)
 	a.burst(0, burstSize, 100)
-	expectAll(t, burstSize, a, b, c)
+	expectNoLoss(t, burstSize, a, b, c)
 }
 
-// Publish slows down, so a burst may be far longer than the publisher's outbound queue, even with many callers. b keeps
-// the default outbound queue, because a forwarding node does not wait for the next peer.
+// A burst far longer than the publisher's outbound queue loses nothing, because Publish blocks its many callers.
+// Forwarding does not block, so the middle node b needs an outbound queue of the default size.
 func TestBurstBeyondQueues(t *testing.T) {
 	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestBurstBeyondQueues(t *testing.T) {
 			publishing.Go(func() { a.burst(i*each, (i+1)*each, 2000) })
 		}
 		publishing.Wait()
-		expectAll(t, callers*each, a, b, c)
+		expectNoLoss(t, callers*each, a, b, c)
 	})
 }
 
@@ -132,8 +132,8 @@ func slowConsumer() consumer {
 	}
 }
 
-// A slow consumer that makes progress misses no message, whether the node publishes them or a peer sends more in one
-// RPC than a queue holds.
+// A slow consumer misses no message as long as it makes progress. That holds for the node's own messages, and for a
+// peer's RPC with more messages than fit into a queue.
 func TestSlowConsumers(t *testing.T) {
 	markHeavy(t)
 	const messages, peers = 3000, 2
@@ -157,9 +157,9 @@ func TestSlowConsumers(t *testing.T) {
 				}
 				if name == "stage" {
 					n.burst(messages, 2*messages, 8)
-					expectAll(t, 2*messages, n)
+					expectNoLoss(t, 2*messages, n)
 				}
-				expectAll(t, messages, n)
+				expectNoLoss(t, messages, n)
 			})
 		})
 	}
@@ -179,7 +179,7 @@ func TestSlowApplicationSlowsPublish(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(func() { _ = n.RunApplication(ctx) })
 		n.burst(0, messages, 8)
-		expectAll(t, messages, n)
+		expectNoLoss(t, messages, n)
 		cancel()
 		running.Wait()
 		if got.load() != messages {
@@ -199,21 +199,22 @@ func TestStalledStoreStillForwards(t *testing.T) {
 		connect(t, a, b)
 		connect(t, c, b)
 		a.burst(0, messages, 8)
-		expectAll(t, messages, c)
+		expectNoLoss(t, messages, c)
 		synctest.Wait() // b forwards a message before it finds its own queue full
 		dropped.wait(t, "warnings", 1)
 		if _, err := b.Publish(t.Context(), topicA, sample(messages, 8)); !errors.Is(err, ErrBusy) {
 			t.Errorf("publish into a full queue: %v, want ErrBusy", err)
 		}
 		g.open()
-		b.passed.wait(t, "deliveries", queue+1)
+		b.deliveries.wait(t, "deliveries", queue+1)
 		expectCauses(t, b.stats(topicA), map[Cause]uint64{DropSubscription: messages - queue - 1})
 		b.publish(topicA, sample(messages, 8))
-		expectAll(t, messages+1, a, c)
+		expectNoLoss(t, messages+1, a, c)
 	})
 }
 
-// A stage that publishes must not wait for room in the handler's queue, because the handler is waiting for the stage.
+// A topic's handler is the goroutine that runs the stages. A stage that publishes must not wait for room in the
+// handler's queue, which would deadlock.
 func TestReplyInBurst(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 1000
@@ -227,7 +228,7 @@ func TestReplyInBurst(t *testing.T) {
 		}
 		n = start(t, Options{AllowNoPeers: true, PeerRate: PeerRateOff, Subscription: 256, Stages: []Stage{slowConsumer(), reply}})
 		dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
-		expectAll(t, 2*messages, n)
+		expectNoLoss(t, 2*messages, n)
 	})
 }
 
@@ -273,7 +274,7 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 			t.Errorf("publishing to a peer that takes nothing ended with %v, want ErrBusy", err)
 		}
 
-		n := unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
+		n := newNode(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
 		n.stallTimeout = time.Hour
 		only := addStuckPeer(t, n.run())
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -304,7 +305,7 @@ func TestStuckPeer(t *testing.T) {
 		n.waitMesh(topicA, 3)
 		began := time.Now()
 		source.burst(0, messages, size)
-		if expectAll(t, messages, healthy); time.Since(began) > 0 {
+		if expectNoLoss(t, messages, healthy); time.Since(began) > 0 {
 			t.Errorf("the healthy peer has waited for %v", time.Since(began))
 		}
 		time.Sleep(longestWait + 2*time.Second)
@@ -314,7 +315,7 @@ func TestStuckPeer(t *testing.T) {
 			t.Errorf("want most of the stuck peer's copies lost: %v, %+v", drops, before)
 		}
 		source.burst(messages, messages+later, size)
-		expectAll(t, messages+later, healthy)
+		expectNoLoss(t, messages+later, healthy)
 		stuck.resume()
 		synctest.Wait()
 		if s := n.stats(topicA); s.SendLost != before.SendLost || s.Written < before.Written+2*later || s.Sent != s.Written+s.SendLost {
@@ -323,7 +324,8 @@ func TestStuckPeer(t *testing.T) {
 	})
 }
 
-// A peer that wakes up shortly before SeenTTL is over finds no old messages in its stream.
+// A stalled stream is reset before SeenTTL is over. Otherwise a peer that resumes reading could take old copies for new
+// messages.
 func TestStalledStreamIsReset(t *testing.T) {
 	for seen, asleep := range map[time.Duration]time.Duration{0: 90 * time.Second, 8 * time.Second: 7 * time.Second} {
 		p2ptest.Simulate(t, func(t *testing.T) {
@@ -341,7 +343,7 @@ func TestStalledStreamIsReset(t *testing.T) {
 	}
 }
 
-// Copies for a peer that has disconnected are no loss, and cause no warning.
+// Copies queued for a peer that disconnects count as SendLeft instead of SendLost, and cause no warning.
 func TestPeerLeaves(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		lost := logCounter{"message not sent to a peer", new(count)}
@@ -358,8 +360,7 @@ func TestPeerLeaves(t *testing.T) {
 	})
 }
 
-// The handler does not wait for Options.Application. So a Publish from there waits for room in the handler's queue,
-// like any other call.
+// The stages of Options.Application run outside the handler, so their Publish can wait for room in the handler's queue.
 func TestApplicationPublishes(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 600
@@ -384,19 +385,19 @@ func TestApplicationPublishes(t *testing.T) {
 		defer running.Wait()
 		defer cancel()
 		n.publish(topicA, sample(0, 8))
-		n.passed.wait(t, "deliveries", messages)
+		n.deliveries.wait(t, "deliveries", messages)
 		_ = n.Close() // RunApplication must outlive Run, which may still be queueing the last message
 	})
 }
 
-// A Publish from a stage that runs in the handler waits neither for the subscribers, which may be waiting for that
-// handler, nor for the handler's queue. When the queue is full, it returns ErrBusy.
+// Publish never blocks a stage that runs in the handler: it returns ErrBusy once the handler's queue is full. It must
+// not wait for subscribers either, because they may be waiting for this handler.
 func TestHandlerPublishes(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const queue = 128
 		var n *node
 		ended, first := make(chan error, 1), true
-		n = unstarted(t, p2ptest.Host(t), Options{Subscription: queue, Stages: []Stage{
+		n = newNode(t, p2ptest.Host(t), Options{Subscription: queue, Stages: []Stage{
 			func(ctx context.Context, _ *message.Envelope) (err error) {
 				if first {
 					for i := 1; err == nil; i++ {
@@ -411,7 +412,7 @@ func TestHandlerPublishes(t *testing.T) {
 		n.stallTimeout = time.Hour
 		addStuckPeer(t, n.run())
 		n.publish(topicA, sample(0, 8))
-		n.passed.wait(t, "deliveries", 1+queue)
+		n.deliveries.wait(t, "deliveries", 1+queue)
 		if err := <-ended; !errors.Is(err, ErrBusy) {
 			t.Errorf("publishing without end: %v, want ErrBusy", err)
 		}
@@ -419,8 +420,8 @@ func TestHandlerPublishes(t *testing.T) {
 	})
 }
 
-// After a stall, the handler takes many messages before validation gets a free slot in its queue. That must count as
-// progress, or the readers of the peers' streams would stop waiting for validation.
+// After a stall, validation stays blocked until the handler has worked off much of its queue. That work must count as
+// progress of validation, or the node would stop applying backpressure to its peers' streams.
 func TestRecoveryIsProgress(t *testing.T) {
 	const queue = 16
 	g := newGate(t)
@@ -429,7 +430,7 @@ func TestRecoveryIsProgress(t *testing.T) {
 	n.seen[Validated].wait(t, "accepted", 1+queue)
 	resumed := time.Now()
 	g.open()
-	n.passed.wait(t, "deliveries", 2)
+	n.deliveries.wait(t, "deliveries", 2)
 	n.unvalidated.mu.Lock()
 	defer n.unvalidated.mu.Unlock()
 	if n.unvalidated.lastProgress.Before(resumed) {
@@ -468,7 +469,7 @@ func TestRepliesOnNarrowLink(t *testing.T) {
 		limitLink(t, n, far)
 		connect(t, far, n)
 		n.publish(topicA, sample(0, 8))
-		expectAll(t, 1+<-accepted, far, n)
+		expectNoLoss(t, 1+<-accepted, far, n)
 	})
 }
 
@@ -504,8 +505,8 @@ func TestLightTopicBesideHeavy(t *testing.T) {
 	})
 }
 
-// A long burst loses nothing at a hub that reads twice as fast as its leaf, because the hub has dialed both peers. The
-// leaf needs 30 s for the burst, as it would for 10,000 messages of 50 kB at the default rate.
+// A long burst along source-hub-leaf loses nothing, although the hub reads twice as fast as the leaf (PeerRate doubles
+// for dialed peers). The leaf needs 30 s, as it would for 10,000 messages of 50 kB at the default rate.
 func TestLongBurstThroughHub(t *testing.T) {
 	for _, window := range []time.Duration{0, 4 * time.Second} {
 		p2ptest.Simulate(t, func(t *testing.T) {
@@ -515,7 +516,7 @@ func TestLongBurstThroughHub(t *testing.T) {
 			connect(t, hub, source)
 			connect(t, hub, leaf)
 			source.burst(0, messages, 30_000)
-			expectAll(t, messages, source, hub, leaf)
+			expectNoLoss(t, messages, source, hub, leaf)
 		})
 	}
 }

@@ -27,8 +27,8 @@ import (
 
 const hopDelay = 20 * time.Millisecond
 
-// diamond starts four nodes with RoutingTrees. first reaches last through near, and more slowly through far. It has
-// published one message, from which last has learned to use near as its parent in the tree.
+// diamond starts four nodes with RoutingTrees, on a fast route first-near-last and a slow route first-far-last. It
+// publishes one message from first, so that last picks near as its parent in the tree.
 func diamond(t *testing.T, o Options, nearValidators ...Validator) (first, near, far, last *node) {
 	t.Helper()
 	o.Routing = RoutingTrees
@@ -50,9 +50,9 @@ func diamond(t *testing.T, o Options, nearValidators ...Validator) (first, near,
 // deliveryTime publishes sample i, and returns how long it takes to reach the node to.
 func deliveryTime(t *testing.T, from, to *node, i int) time.Duration {
 	t.Helper()
-	began, before := time.Now(), to.passed.load()
+	began, before := time.Now(), to.deliveries.load()
 	from.publish(topicA, sample(i, 100))
-	to.passed.wait(t, "deliveries", before+1)
+	to.deliveries.wait(t, "deliveries", before+1)
 	return time.Since(began)
 }
 
@@ -109,7 +109,7 @@ func TestTreesStop(t *testing.T) {
 		first, _, far, last := diamond(t, Options{}, ignoreAfterFirst())
 		deliveryTime(t, first, far, 1)
 		far.closeAndCheck()
-		last.passed.wait(t, "deliveries", 2)
+		last.deliveries.wait(t, "deliveries", 2)
 	})
 }
 
@@ -125,11 +125,11 @@ func startWithholding(t *testing.T) (n *node, parent, other *listener, request *
 	other.control(&pubsubpb.ControlMessage{Idontwant: []*pubsubpb.ControlIDontWant{{MessageIDs: []string{GossipID(topicA, data[0])}}}})
 	other.expectRPCs("")
 	parent.sendLabelled(data[1], firstLabel)
-	n.passed.wait(t, "deliveries", 2)
+	n.deliveries.wait(t, "deliveries", 2)
 	return n, parent, other, &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{GossipID(topicA, data[1])}}}}
 }
 
-// A peer can request a withheld message for as long as a copy would have waited in its outbound queue.
+// A peer can still request a withheld message just before Options.maxWait has passed.
 func TestTreesPausedPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := startWithholding(t)
@@ -140,8 +140,8 @@ func TestTreesPausedPeer(t *testing.T) {
 	})
 }
 
-// An IHAVE or IWANT can be lost with its stream. So a withheld message is announced again on the next stream, for as
-// long as a queued copy would still be written to that stream.
+// An IHAVE or IWANT can be lost with its stream. So a withheld message is announced again if the peer replaces its
+// stream within Options.maxWait.
 func TestTreesReplacedStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := startWithholding(t)
@@ -181,7 +181,7 @@ func TestTreesLinger(t *testing.T) {
 		other.expectRPCs("have, message label 1")
 		other.control(request)
 		other.expectRPCs("message label 1")
-		if got := n.passed.load(); got != 3 {
+		if got := n.deliveries.load(); got != 3 {
 			t.Errorf("%d messages were delivered, want 3", got)
 		}
 	})
@@ -235,19 +235,19 @@ func FuzzTreesControl(f *testing.F) {
 		rest := editControl(slices.Clone(field), func(c *pubsubpb.ControlMessage) {
 			takeControl(router, 0, "peer", c, func(topic string) bool { return topic == topicA })
 		})
-		sent, yielded := new(pubsubpb.ControlMessage), &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}
+		sent, passedOn := new(pubsubpb.ControlMessage), &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}
 		if proto.Unmarshal(data, sent) != nil || len(field) > pubsub.DefaultMaxControlMessageSize {
 			if !slices.Equal(rest, field) {
 				t.Errorf("gossipsub gets %x of the malformed %x", rest, field)
 			}
 			return
 		}
-		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(rest, yielded); err != nil {
+		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(rest, passedOn); err != nil {
 			t.Fatal(err)
 		}
-		left := yielded.Control
+		left := passedOn.Control
 		handled := announced(left)
-		maps.Copy(handled, requested(router.Tick(trees.MaxRepair)))
+		maps.Copy(handled, requestedIDs(router.Tick(trees.MaxRepair)))
 		if want := announced(sent); !maps.Equal(handled, want) {
 			t.Errorf("asked for or left to gossipsub: %v, want %v", handled, want)
 		}
@@ -257,7 +257,7 @@ func FuzzTreesControl(f *testing.F) {
 	})
 }
 
-func requested(all []trees.Control) map[string]bool {
+func requestedIDs(all []trees.Control) map[string]bool {
 	ids := make(map[string]bool)
 	for _, want := range controlMessage(all...).GetIwant() {
 		for _, id := range want.GetMessageIDs() {
@@ -267,6 +267,7 @@ func requested(all []trees.Control) map[string]bool {
 	return ids
 }
 
+// A label identifies a publisher's tree. This one is readable text, so that expectRPCs shows "message label 1".
 var firstLabel = binary.BigEndian.Uint64([]byte(" label 1"))
 
 // treePeer returns a listener in the node's mesh that speaks protocolTrees.
@@ -415,7 +416,7 @@ func TestTreesAmongScoringPeers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		expectAll(t, 1+messages, near, far, last)
+		expectNoLoss(t, 1+messages, near, far, last)
 		time.Sleep(20 * time.Second)
 		mu.Lock()
 		defer mu.Unlock()
@@ -434,7 +435,7 @@ func TestTreesBurst(t *testing.T) {
 		const messages = 3000
 		first, _, far, last := diamond(t, Options{Path: PathZerocopy}, ignoreAfterFirst())
 		first.burst(1, 1+messages, 100)
-		expectAll(t, 1+messages, far, last)
+		expectNoLoss(t, 1+messages, far, last)
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 
 var errService = errors.New("the service is down")
 
-// A service is a stage that takes some time for each message.
+// A service simulates a remote service that a stage calls. Each call takes delay and returns the result of answer.
 type service struct {
 	delay  time.Duration
 	answer func(call int) error
@@ -40,8 +40,8 @@ func failsIf(fails func(call int) bool) func(int) error {
 
 func always(err error) func(int) error { return func(int) error { return err } }
 
-// drainThrough publishes a burst and stops the relay at once. It returns how long the stop took.
-func drainThrough(t *testing.T, asApplication bool, messages int, stages ...Stage) (Stats, time.Duration) {
+// publishAndStop publishes a burst and stops the relay at once. It returns how long the stop took.
+func publishAndStop(t *testing.T, asApplication bool, messages int, stages ...Stage) (Stats, time.Duration) {
 	o := Options{AllowNoPeers: true, Stages: stages}
 	if asApplication {
 		o = Options{AllowNoPeers: true, Application: stages}
@@ -66,7 +66,7 @@ func TestStopGivesUpOnlyTheFailingStage(t *testing.T) {
 	withBothKindsOfStage(t, func(t *testing.T, asApplication bool) {
 		const messages = 100
 		down, healthy := &service{delay: 2 * time.Second, answer: always(errService)}, &service{answer: always(nil)}
-		s, took := drainThrough(t, asApplication, messages, down.stage, healthy.stage)
+		s, took := publishAndStop(t, asApplication, messages, down.stage, healthy.stage)
 		if took > failureTimeout+down.delay || healthy.calls != messages {
 			t.Errorf("the stop took %v, and the healthy stage got %d of %d", took, healthy.calls, messages)
 		}
@@ -88,7 +88,7 @@ func TestStopWaitsForStageWithErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withBothKindsOfStage(t, func(t *testing.T, asApplication bool) {
 				s := s
-				drainThrough(t, asApplication, messages, s.stage)
+				publishAndStop(t, asApplication, messages, s.stage)
 				if s.calls != messages {
 					t.Errorf("the stage finished %d of %d", s.calls, messages)
 				}

@@ -56,8 +56,8 @@ func redial(t *testing.T, from, to host.Host) {
 	p2ptest.Connect(t, from, to)
 }
 
-// Plain gossipsub forgets the node's topics when its stream on the old connection fails, which is after the node has
-// announced them on the new one. Messages pass both ways all the same, and in a Waku network neither side is penalised.
+// A node reconnects and subscribes before its plain gossipsub peer notices that the old stream has failed. The peer
+// then forgets the node's topics. Messages must still pass both ways, and in a Waku network neither side is penalised.
 func TestRedialBeforeThePeerNotices(t *testing.T) {
 	for name, network := range map[string]Network{"msgpath": NetworkMsgpath, "waku": NetworkWaku} {
 		t.Run(name, func(t *testing.T) {
@@ -94,9 +94,9 @@ func TestRedialBeforeThePeerNotices(t *testing.T) {
 					if err := joined.Publish(t.Context(), encode(t, sample(2*round, 8))); err != nil {
 						t.Fatal(err)
 					}
-					n.passed.wait(t, "deliveries", 2*round+1)
+					n.deliveries.wait(t, "deliveries", 2*round+1)
 					n.publish(topicA, sample(2*round+1, 8))
-					for range 2 { // its own message and the node's
+					for range 2 { // the peer gets its own message and the node's
 						if _, err := sub.Next(p2ptest.Deadline(t)); err != nil {
 							t.Fatalf("round %d: the peer has not got the node's message: %v", round, err)
 						}
@@ -146,13 +146,13 @@ func (s teedStream) Read(b []byte) (int, error) { return io.TeeReader(s.Stream, 
 func TestGreetingsEnd(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		hosts := []*greetedHost{{Host: p2ptest.Host(t)}, {Host: p2ptest.Host(t)}}
-		a, b := startOn(t, hosts[0], onWaku), startOn(t, hosts[1], onWaku)
+		a, b := startOn(t, hosts[0], wakuOptions), startOn(t, hosts[1], wakuOptions)
 		for round := range 3 {
 			redial(t, a.host, b.host)
 			time.Sleep(10 * time.Second)
 			a.publish(topicA, sample(2*round, 8))
 			b.publish(topicA, sample(2*round+1, 8))
-			expectAll(t, 2*round+2, a, b)
+			expectNoLoss(t, 2*round+2, a, b)
 			for i, h := range hosts {
 				if n := h.greetings.Swap(0); n < 1 || n > 2 {
 					t.Errorf("connection %d: node %d was greeted %d times, want once or twice", round, i, n)

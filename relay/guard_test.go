@@ -73,7 +73,7 @@ func TestGuardBans(t *testing.T) {
 	n := start(t, Options{Validators: []Validator{picky}})
 	mixed, hostile := dial(t, n), dial(t, n)
 	mixed.send(topicA, samples(t, 0, 100, 16)...)
-	n.passed.wait(t, "valid messages", 100)
+	n.deliveries.wait(t, "valid messages", 100)
 	mixed.send(topicA, samples(t, 100, 199, 8)...)
 	refused.wait(t, "invalid messages", 99) // otherwise Close might drop some of them unvalidated
 	hostile.send(topicA, samples(t, 200, 300, 8)...)
@@ -82,10 +82,10 @@ func TestGuardBans(t *testing.T) {
 		t.Errorf("an RPC that a banned peer had under way: %v, want it dropped", err)
 	}
 	again := dialFrom(t, hostile.host, n, pubsub.GossipSubID_v11)
-	_ = again.stream.CloseWrite() // writes the protocol's name
+	_ = again.stream.CloseWrite() // forces protocol negotiation, so that n sees the stream
 	again.awaitDisconnect("when it comes back")
 	mixed.send(topicA, encode(t, sample(300, 16)))
-	n.passed.wait(t, "valid messages", 101)
+	n.deliveries.wait(t, "valid messages", 101)
 	n.closeAndCheck()
 	if s := n.stats(topicA); s.Causes[RejectValidator] < 99+maxInvalid {
 		t.Errorf("want %d messages rejected or more: %+v", 99+maxInvalid, s)
@@ -111,7 +111,7 @@ func (w *rawPeer) awaitDisconnect(when string) {
 	}
 }
 
-// Messages that only this node's limits refuse count neither against the peer that forwards them nor in its favour.
+// A message that only breaks this node's Limits counts as neither valid nor invalid when deciding to ban its sender.
 func TestGuardSparesForwarders(t *testing.T) {
 	n := start(t, Options{Limits: message.Limits{MaxSize: 1000}})
 	w := dial(t, n)
@@ -128,7 +128,7 @@ func TestGuardSparesForwarders(t *testing.T) {
 		w.send(topicA, encode(t, m))
 	}
 	w.send(topicA, encode(t, sample(0, 16)))
-	n.passed.wait(t, "valid messages", 1)
+	n.deliveries.wait(t, "valid messages", 1)
 	w.send(topicA, garbage(maxInvalid)...)
 	w.awaitDisconnect("after as many messages that do not decode")
 }
@@ -156,5 +156,5 @@ func TestGuardOff(t *testing.T) {
 	w := dial(t, n)
 	w.send(topicA, garbage(2*maxInvalid)...)
 	w.send(topicA, encode(t, sample(0, 8)))
-	n.passed.wait(t, "valid messages", 1)
+	n.deliveries.wait(t, "valid messages", 1)
 }

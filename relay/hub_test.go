@@ -20,7 +20,7 @@ import (
 // leavesOf returns Waku nodes whose only peer is the hub.
 func leavesOf(t *testing.T, hub host.Host, count, shards int) (leaves []*node) {
 	for range count {
-		n := start(t, onShards(shards))
+		n := start(t, wakuShardOptions(shards))
 		p2ptest.Connect(t, n.host, hub)
 		leaves = append(leaves, n)
 	}
@@ -28,7 +28,7 @@ func leavesOf(t *testing.T, hub host.Host, count, shards int) (leaves []*node) {
 	return leaves
 }
 
-// expectForwarding fails unless all leaves are in their hub's mesh, and so get messages without waiting for a heartbeat.
+// expectForwarding fails unless all leaves are in their hub's mesh, and get messages without waiting for a heartbeat.
 func expectForwarding(t *testing.T, leaves []*node) {
 	t.Helper()
 	publishers := leaves[:2] // so that each leaf needs the hub for at least one message
@@ -39,7 +39,7 @@ func expectForwarding(t *testing.T, leaves []*node) {
 	}
 	time.Sleep(10 * time.Millisecond)
 	for i, n := range leaves {
-		if got := n.passed.load(); got != len(publishers) {
+		if got := n.deliveries.load(); got != len(publishers) {
 			t.Errorf("leaf %d has %d of %d messages", i, got, len(publishers))
 		}
 	}
@@ -50,7 +50,7 @@ func expectForwarding(t *testing.T, leaves []*node) {
 func TestHubReplacesStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		h := p2ptest.Host(t)
-		hub, err := pubsub.NewGossipSub(t.Context(), h, GossipOptions(counters.Set{}, onShards(1))...)
+		hub, err := pubsub.NewGossipSub(t.Context(), h, GossipOptions(counters.Set{}, wakuShardOptions(1))...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,8 @@ func TestHubReplacesStream(t *testing.T) {
 	})
 }
 
-// A powerCut is a stream multiplexer. Once happened is set, its peers receive nothing, not even a connection's end.
+// A powerCut is a stream multiplexer that simulates a power failure. Once happened is set, it discards all writes, and
+// peers do not see its connections close.
 type powerCut struct{ happened atomic.Bool }
 
 func (p *powerCut) NewConn(conn net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
@@ -103,13 +104,13 @@ func (p *powerCut) NewConn(conn net.Conn, isServer bool, scope network.PeerScope
 func TestHubReturnsUnnoticed(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		cut := new(powerCut)
-		old := startOn(t, p2ptest.Host(t, libp2p.Muxer(yamux.ID, cut)), onShards(1)).host
+		old := startOn(t, p2ptest.Host(t, libp2p.Muxer(yamux.ID, cut)), wakuShardOptions(1)).host
 		identity := libp2p.Identity(old.Peerstore().PrivKey(old.ID()))
 		leaves := leavesOf(t, old, 7, 1)
 		cut.happened.Store(true)
 		_ = old.Close()
 
-		hub := startOn(t, p2ptest.Host(t, identity), onShards(1))
+		hub := startOn(t, p2ptest.Host(t, identity), wakuShardOptions(1))
 		for _, n := range leaves {
 			p2ptest.Connect(t, hub.host, n.host)
 		}

@@ -80,20 +80,20 @@ func forged(t testing.TB, m *pb.WakuMessage) map[string][]byte {
 	data := encode(t, m)
 	proof := proto.CloneOf(m)
 	proof.RateLimitProof = []byte("forged")
-	_, _, first := protowire.ConsumeField(data)
-	again := slices.Concat(data, data[:first])
-	long := bytes.Clone(data[first:])
-	long[1] |= 0x80 // the length of the content topic, in two bytes
+	_, _, payloadEnd := protowire.ConsumeField(data)
+	payloadTwice := slices.Concat(data, data[:payloadEnd])
+	long := bytes.Clone(data[payloadEnd:])
+	long[1] |= 0x80 // pad the content topic's length to a two-byte varint
 	return map[string][]byte{
 		"genuine":         data,
 		"proof":           encode(t, proof),
 		"unknown field":   append(bytes.Clone(data), 0xaa, 6, 1, 0),
 		"another unknown": append(bytes.Clone(data), 0xaa, 6, 1, 1),
-		"other order":     slices.Concat(data[first:], data[:first]),
-		"payload twice":   again,
-		"and again":       slices.Concat(again, data[:first]),
-		"payload, topics": slices.Concat(data[:first], data[first:], data[first:]),
-		"long length":     slices.Concat(data[:first], long[:2], []byte{0}, long[2:]),
+		"other order":     slices.Concat(data[payloadEnd:], data[:payloadEnd]),
+		"payload twice":   payloadTwice,
+		"and again":       slices.Concat(payloadTwice, data[:payloadEnd]),
+		"payload, topics": slices.Concat(data[:payloadEnd], data[payloadEnd:], data[payloadEnd:]),
+		"long length":     slices.Concat(data[:payloadEnd], long[:2], []byte{0}, long[2:]),
 		"group":           append(bytes.Clone(data), 0x2b, 0x2c),
 		"version 0":       append(bytes.Clone(data), 0x18, 0),
 	}
@@ -114,7 +114,7 @@ func TestForgedCopies(t *testing.T) {
 			if len(ids) != len(copies) {
 				t.Errorf("%d ids of %d copies", len(ids), len(copies))
 			}
-			n.passed.wait(t, "deliveries", len(copies))
+			n.deliveries.wait(t, "deliveries", len(copies))
 			want := hash.Sum(topicA, sample(0, 3_000))
 			for _, h := range n.delivered() {
 				if h != want {
@@ -136,8 +136,8 @@ func FuzzGossipID(f *testing.F) {
 	f.Add("ab", []byte("c"), "a", []byte("bc"))
 	f.Fuzz(func(t *testing.T, topic1 string, data1 []byte, topic2 string, data2 []byte) {
 		equal := topic1 == topic2 && bytes.Equal(data1, data2)
-		if one := GossipID(topic1, data1) == GossipID(topic2, data2); one != equal {
-			t.Errorf("equal: %t, one id: %t", equal, one)
+		if sameID := GossipID(topic1, data1) == GossipID(topic2, data2); sameID != equal {
+			t.Errorf("equal: %t, one id: %t", equal, sameID)
 		}
 	})
 }
@@ -181,8 +181,8 @@ func TestGossipIDAllocations(t *testing.T) {
 	}
 }
 
-// Each received copy costs at most one gossip id over all its bytes. On PathZerocopy only the first copy does. If the
-// message hash reuses the payload's digest, the first id is not charged for the payload.
+// The gossip id is computed at most once per received copy, and on PathZerocopy only for the first copy. If the id and
+// the message hash share the payload's digest, the first copy's payload does not count in IDHashedBytes.
 func TestDuplicateCost(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -196,7 +196,7 @@ func TestDuplicateCost(t *testing.T) {
 				w.send(topicA, data)
 			}
 			n.seen[Received].wait(t, "copies", copies)
-			n.passed.wait(t, "deliveries", 1)
+			n.deliveries.wait(t, "deliveries", 1)
 			n.awaitValidation(t, topicA)
 			n.closeAndCheck()
 			if s := n.stats(topicA); s.Duplicates != copies-1 || s.Delivered != 1 {
@@ -262,8 +262,8 @@ func testOneHash(t *testing.T, path Path, hash message.Algorithm) {
 		if got := a.publish(topicA, m); got != want {
 			t.Errorf("message %d: published with hash %v, want %v", i, got, want)
 		}
-		b.passed.wait(t, "deliveries", i+1)
-		a.passed.wait(t, "own deliveries", i+1)
+		b.deliveries.wait(t, "deliveries", i+1)
+		a.deliveries.wait(t, "own deliveries", i+1)
 		if b.delivered()[i] != want || a.delivered()[i] != want {
 			t.Errorf("message %d: delivered with another hash", i)
 		}
@@ -288,7 +288,7 @@ func TestPublishTwice(t *testing.T) {
 			counts := counters.New()
 			n := start(t, Options{Counts: counts, Path: path, AllowNoPeers: true})
 			n.publish(topicA, sample(0, 500))
-			n.passed.wait(t, "deliveries", 1)
+			n.deliveries.wait(t, "deliveries", 1)
 			if h, err := n.Publish(t.Context(), topicA, sample(0, 500)); !errors.Is(err, ErrDuplicate) || h != (message.Hash{}) {
 				t.Errorf("published twice: %v, %v", h, err)
 			}
@@ -309,7 +309,7 @@ func TestPublishTwice(t *testing.T) {
 	}
 }
 
-// A published message's hash is never charged to the publisher's stage, although the stage may ask for it before
+// The hash of a published message is never counted at a stage's call site, even if the stage asks for the hash before
 // Publish has returned.
 func TestPublisherIsCharged(t *testing.T) {
 	counts := counters.New()
@@ -322,7 +322,7 @@ func TestPublisherIsCharged(t *testing.T) {
 			t.Fatalf("message %d: hash %v", i, h)
 		}
 	}
-	n.passed.wait(t, "deliveries", 500)
+	n.deliveries.wait(t, "deliveries", 500)
 	if counters.Enabled {
 		if paid := bySite(counters.Load(counts))["relaytest.storesync"]; paid != (counters.Counts{}) {
 			t.Errorf("a stage was charged: %+v", paid)

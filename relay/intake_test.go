@@ -6,8 +6,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 )
 
-// Each message that was accepted is handed on once, by gossipsub or by takeAccepted, and none is accepted when the
-// topic is being left.
+// Each accepted message is claimed exactly once, by markQueued or by takeAccepted. A closed intake accepts nothing.
 func TestIntake(t *testing.T) {
 	in := newIntake()
 	if in.begin() {

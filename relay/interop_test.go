@@ -84,7 +84,7 @@ func TestProtocols(t *testing.T) {
 			if err := b.topic.Publish(t.Context(), theirs); err != nil {
 				t.Fatal(err)
 			}
-			n.passed.wait(t, "deliveries", 1)
+			n.deliveries.wait(t, "deliveries", 1)
 			n.publish(topicA, sample(2, 2_000))
 			for _, want := range [][]byte{theirs, encode(t, sample(2, 2_000))} {
 				if got, err := b.sub.Next(p2ptest.Deadline(t)); err != nil || !slices.Equal(got.Data, want) {
@@ -95,7 +95,8 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// hasFeature gives ProtocolWaku a mesh, which gossipsub's default does not. Without it, Waku peers would never graft.
+// hasFeature enables GossipSubFeatureMesh for ProtocolWaku, unlike gossipsub's default. Otherwise Waku peers would
+// never be grafted.
 func TestFeature(t *testing.T) {
 	if pubsub.GossipSubDefaultFeatures(pubsub.GossipSubFeatureMesh, ProtocolWaku) {
 		t.Error("gossipsub grants the mesh by itself")

@@ -34,7 +34,7 @@ func (n *node) expectNoPeers(t *testing.T) {
 }
 
 func TestCloseBeforeRun(t *testing.T) {
-	n := unstarted(t, p2ptest.Host(t), Options{})
+	n := newNode(t, p2ptest.Host(t), Options{})
 	for range 2 {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -51,7 +51,7 @@ func TestCloseBeforeRun(t *testing.T) {
 func TestCloseAtOnceWithRun(t *testing.T) {
 	h := p2ptest.Host(t)
 	for range 20 {
-		n := unstarted(t, h, Options{})
+		n := newNode(t, h, Options{})
 		ran := make(chan error, 1)
 		go func() { ran <- n.Run(context.Background()) }()
 		var closing sync.WaitGroup
@@ -71,7 +71,7 @@ func TestCloseAtOnceWithRun(t *testing.T) {
 }
 
 func TestContextEndsRun(t *testing.T) {
-	n := unstarted(t, p2ptest.Host(t), Options{})
+	n := newNode(t, p2ptest.Host(t), Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { n.done <- n.Run(ctx) }()
 	<-n.Ready()
@@ -91,7 +91,7 @@ func TestContextEndsRun(t *testing.T) {
 
 // If Run cannot join a topic, its error names the topic, and it leaves the topics that it has joined.
 func TestRunCannotJoin(t *testing.T) {
-	n := unstarted(t, p2ptest.Host(t), Options{})
+	n := newNode(t, p2ptest.Host(t), Options{})
 	n.opts.Topics = []string{topicA, topicA} // set after New, which would refuse the duplicate
 	err := n.Run(t.Context())
 	if !errors.Is(err, ErrJoined) || !strings.Contains(err.Error(), topicA) {
@@ -113,7 +113,7 @@ func TestJoinLeaveRejoin(t *testing.T) {
 		t.Errorf("second join: %v", err)
 	}
 	a.publish(topicA, sample(0, 8)) // the failed Join has left the topic working
-	b.passed.wait(t, "deliveries", 1)
+	b.deliveries.wait(t, "deliveries", 1)
 	for _, name := range []string{"", "\xff"} {
 		if err := a.Join(name); err == nil {
 			t.Errorf("join %q succeeds", name)
@@ -137,19 +137,19 @@ func TestJoinLeaveRejoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	dial(t, a).send(topicA, encode(t, sample(1, 8)))
-	a.passed.wait(t, "deliveries, one of them to itself", 2)
+	a.deliveries.wait(t, "deliveries, one of them to itself", 2)
 }
 
-// A topic is left while gossipsub is too busy to have queued an accepted message. The message must still be delivered,
-// and be sent to the peers before the node unsubscribes.
+// Leave is called while a validated message still waits for gossipsub's blocked event loop. The message must be
+// delivered, and be sent to the peers before the node unsubscribes.
 func TestLeaveHandsOverAccepted(t *testing.T) {
 	var n *node
-	var busy *gate
+	var eventLoop *gate
 	sent := make(map[message.Hash]bool) // a slow peer may ask for a second copy at any time
 	hold := func(o Observation) {
 		switch {
 		case o.Event == Received && o.Topic == topicA:
-			_ = busy.pass(context.Background(), nil)
+			_ = eventLoop.pass(context.Background(), nil)
 		case o.Event == Sent && o.Topic == topicB && !sent[o.Hash]:
 			sent[o.Hash] = true
 			if left := n.joined(topicB); left == nil || !left.subscribed.Load() {
@@ -163,10 +163,10 @@ func TestLeaveHandsOverAccepted(t *testing.T) {
 	n.waitMesh(topicA, 1) // b has announced both topics
 	w := dial(t, n)
 	for i := range 20 {
-		slow, validators := newGate(t), make(chan context.Context, 1)
-		busy = newGate(t)
-		note := func(ctx context.Context, _ *message.Envelope) error { validators <- ctx; return nil }
-		if err := n.Join(topicB, note, slow.pass); err != nil {
+		validation, contexts := newGate(t), make(chan context.Context, 1)
+		eventLoop = newGate(t)
+		saveContext := func(ctx context.Context, _ *message.Envelope) error { contexts <- ctx; return nil }
+		if err := n.Join(topicB, saveContext, validation.pass); err != nil {
 			t.Fatal(err)
 		}
 		published := make(chan error, 1)
@@ -174,17 +174,17 @@ func TestLeaveHandsOverAccepted(t *testing.T) {
 			_, err := n.Publish(context.Background(), topicB, sample(i, 8))
 			published <- err
 		}()
-		slow.waiting.wait(t, "messages in validation", 1)
+		validation.waiting.wait(t, "messages in validation", 1)
 		w.send(topicA, encode(t, sample(i, 8)))
-		busy.waiting.wait(t, "copies that hold up gossipsub", 1)
-		slow.open()
+		eventLoop.waiting.wait(t, "copies that hold up gossipsub", 1)
+		validation.open()
 		if err := <-published; err != nil { // accepted, and queued for gossipsub
 			t.Fatal(err)
 		}
 		left := make(chan error, 1)
 		go func() { left <- n.Leave(topicB) }()
-		<-(<-validators).Done() // Leave has begun: it cancels the validators' context
-		busy.open()
+		<-(<-contexts).Done() // Leave has begun: it cancels the validators' context
+		eventLoop.open()
 		if err := <-left; err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +192,7 @@ func TestLeaveHandsOverAccepted(t *testing.T) {
 			t.Fatalf("after leave %d: %+v", i, s)
 		}
 	}
-	b.passed.wait(t, "deliveries on both topics", 40)
+	b.deliveries.wait(t, "deliveries on both topics", 40)
 }
 
 // Stored still delivers and counts a message after its topic was left.
@@ -206,14 +206,14 @@ func TestStoredAfterLeave(t *testing.T) {
 	if err := n.Leave(topicA); err != nil {
 		t.Fatal(err)
 	}
-	if len(held) != 3 || n.passed.load() != 0 {
-		t.Fatalf("%d of 3 are in the store, %d delivered", len(held), n.passed.load())
+	if len(held) != 3 || n.deliveries.load() != 0 {
+		t.Fatalf("%d of 3 are in the store, %d delivered", len(held), n.deliveries.load())
 	}
 	for _, err := range []error{nil, fmt.Errorf("again: %w", ErrDuplicate), errRefused} {
 		n.Stored(t.Context(), <-held, err)
 	}
 	n.closeAndCheck()
-	if s := n.stats(topicA); s.Delivered != 1 || s.Known != 1 || s.Causes[DropStore] != 1 || n.passed.load() != 1 {
+	if s := n.stats(topicA); s.Delivered != 1 || s.Known != 1 || s.Causes[DropStore] != 1 || n.deliveries.load() != 1 {
 		t.Errorf("want 1 delivered, 1 known, 1 dropped: %+v", s)
 	}
 }

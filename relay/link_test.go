@@ -76,7 +76,7 @@ func (l *listener) awaitTopics() {
 	l.await("topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetSubscriptions()) > 0 })
 }
 
-// awaitHave returns the ids of the next announcement that has id among them.
+// awaitHave waits for an RPC with an IHAVE of id, and returns all ids in that RPC's IHAVEs.
 func (l *listener) awaitHave(id string) (ids []string) {
 	l.t.Helper()
 	l.await("IHAVE", func(rpc *pubsubpb.RPC) bool {
@@ -105,8 +105,8 @@ func sameIdentity(t *testing.T, h host.Host) host.Host {
 	return again
 }
 
-// The greeting, which has the node's subscriptions, waits until gossipsub knows the peer (Host.Admit). A peer that
-// answered it earlier would escape its penalties.
+// A node sends its greeting (the RPC with its subscriptions) only after gossipsub has added the peer (Host.Admit).
+// Otherwise the peer could answer before gossipsub is able to penalise it.
 func TestGreetingFollowsAdmission(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const id = "/gossip"
@@ -142,40 +142,41 @@ func TestGreetingFollowsAdmission(t *testing.T) {
 func TestComesBack(t *testing.T) {
 	t.Parallel()
 	const messages = 200
-	stays, vanishes := start(t, Options{}), start(t, Options{})
-	old := p2ptest.NewCable(t, stays.host.Addrs()[0])
-	if err := vanishes.host.Connect(t.Context(), peer.AddrInfo{ID: stays.host.ID(), Addrs: []multiaddr.Multiaddr{old.Addr}}); err != nil {
+	n, crashed := start(t, Options{}), start(t, Options{})
+	cable := p2ptest.NewCable(t, n.host.Addrs()[0])
+	if err := crashed.host.Connect(t.Context(), peer.AddrInfo{ID: n.host.ID(), Addrs: []multiaddr.Multiaddr{cable.Addr}}); err != nil {
 		t.Fatal(err)
 	}
-	awaitMesh(stays, vanishes)
-	awaitMesh(vanishes, stays)
-	dead := stays.host.Network().ConnsToPeer(vanishes.host.ID())[0]
-	old.Silence()
-	again := sameIdentity(t, vanishes.host)
-	_ = vanishes.host.Close()
+	awaitMesh(n, crashed)
+	awaitMesh(crashed, n)
+	oldConn := n.host.Network().ConnsToPeer(crashed.host.ID())[0]
+	cable.Silence()
+	newHost := sameIdentity(t, crashed.host)
+	_ = crashed.host.Close()
 
-	back := startOn(t, again, Options{})
-	p2ptest.Connect(t, back.host, stays.host)
-	back.waitMesh(topicA, 1)
-	// gossipsub forgets back's topics with the old stream. back sends first: its messages follow its new subscription.
-	back.burst(0, messages, 100)
-	expectAll(t, messages, stays, back)
-	stays.burst(messages, 2*messages, 100)
-	expectAll(t, 2*messages, stays, back)
-	if dead.IsClosed() {
+	restarted := startOn(t, newHost, Options{})
+	p2ptest.Connect(t, restarted.host, n.host)
+	restarted.waitMesh(topicA, 1)
+	// gossipsub forgets the peer's topics when the old stream ends. So the restarted peer publishes first: once its
+	// messages have arrived, its new subscription has too.
+	restarted.burst(0, messages, 100)
+	expectNoLoss(t, messages, n, restarted)
+	n.burst(messages, 2*messages, 100)
+	expectNoLoss(t, 2*messages, n, restarted)
+	if oldConn.IsClosed() {
 		t.Fatal("the messages have waited for the end of the old connection")
 	}
 
 	closed := make(chan struct{})
-	stays.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
-		if c == dead {
+	n.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
+		if c == oldConn {
 			close(closed)
 		}
 	}})
-	old.Cut()
+	cable.Cut()
 	<-closed
-	stays.burst(2*messages, 3*messages, 100)
-	expectAll(t, 3*messages, stays, back)
+	n.burst(2*messages, 3*messages, 100)
+	expectNoLoss(t, 3*messages, n, restarted)
 }
 
 // A stopping node sends no PRUNE, whose backoff would keep it out of its peers' meshes after a restart.
@@ -257,7 +258,7 @@ func TestPeerReplacesStream(t *testing.T) {
 	_ = l.stream.Reset()
 	n.awaitPeers(0)
 	n.publish(topicA, sample(0, 8))
-	n.passed.wait(t, "deliveries", 1)
+	n.deliveries.wait(t, "deliveries", 1)
 	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
 	l.awaitHave(GossipID(topicA, encode(t, sample(0, 8))))
 }
@@ -288,7 +289,7 @@ func (h *refusingHost) NewStream(ctx context.Context, p peer.ID, ids ...protocol
 	return h.Host.NewStream(ctx, p, ids...)
 }
 
-// A node goes on trying to reach a peer that is connected.
+// A node retries when it cannot open a stream to a connected peer.
 func TestFirstStreamsFail(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		h := &refusingHost{Host: p2ptest.Host(t)}
@@ -296,7 +297,7 @@ func TestFirstStreamsFail(t *testing.T) {
 		a, b := startOn(t, h, Options{}), start(t, Options{})
 		connect(t, b, a)
 		a.publish(topicA, sample(0, 8))
-		b.passed.wait(t, "deliveries", 1)
+		b.deliveries.wait(t, "deliveries", 1)
 	})
 }
 

@@ -17,7 +17,7 @@ func sleepIntoNextSecond(fraction time.Duration) {
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + fraction)))
 }
 
-func onShards(shards int) Options {
+func wakuShardOptions(shards int) Options {
 	o := Options{Network: NetworkWaku}
 	for shard := range shards {
 		o.Topics = append(o.Topics, fmt.Sprint("/waku/2/rs/0/", shard))
@@ -25,7 +25,7 @@ func onShards(shards int) Options {
 	return o
 }
 
-// An nwakuChain is a publisher whose messages reach an nwakuPeer only through a hub.
+// An nwakuChain is the topology publisher-hub-leaf. The leaf simulates nwaku, Waku's implementation in Nim.
 type nwakuChain struct {
 	t              *testing.T
 	publisher, hub *node
@@ -38,7 +38,7 @@ type nwakuChain struct {
 func withNwakuChain(t *testing.T, name string, shards int, test func(*testing.T, *nwakuChain)) {
 	t.Run(name, func(t *testing.T) {
 		p2ptest.Simulate(t, func(t *testing.T) {
-			c := &nwakuChain{t: t, publisher: start(t, onShards(shards)), hubOptions: onShards(shards)}
+			c := &nwakuChain{t: t, publisher: start(t, wakuShardOptions(shards)), hubOptions: wakuShardOptions(shards)}
 			c.hubOptions.BackoffFile = filepath.Join(t.TempDir(), "backoffs")
 			c.hub = start(t, c.hubOptions)
 			p2ptest.Connect(t, c.publisher.host, c.hub.host)
@@ -49,7 +49,7 @@ func withNwakuChain(t *testing.T, name string, shards int, test func(*testing.T,
 	})
 }
 
-// restartHub starts the hub again at a fraction of a second after a heartbeat of the leaf.
+// restartHub stops the hub, and starts it again when fraction has passed since the leaf's next heartbeat.
 func (c *nwakuChain) restartHub(fraction time.Duration) {
 	h := c.hub.host
 	c.hub.closeAndCheck()
@@ -80,7 +80,7 @@ func (c *nwakuChain) expectDelivery(messages int, interval time.Duration) {
 	}
 }
 
-// expectBurst publishes faster than the leaf could request the messages from outside the mesh.
+// expectBurst publishes too fast for IHAVE and IWANT, so it fails unless the leaf is in the hub's mesh.
 func (c *nwakuChain) expectBurst() {
 	c.t.Helper()
 	c.expectDelivery(200, 20*time.Millisecond)

@@ -43,8 +43,8 @@ type nwakuPeer struct {
 	score, lowestScore float64
 }
 
-// startNwakuPeer returns a connected peer whose heartbeats are at whole seconds. The hub rounds a restored backoff
-// down, and otherwise chance would decide whether a heartbeat falls between the rounded and the exact end.
+// startNwakuPeer returns a peer connected to hub. Its heartbeats are at whole seconds, to keep tests deterministic: a
+// restarted hub rounds its backoffs down, so the exact time of a heartbeat can change the outcome.
 func startNwakuPeer(t *testing.T, hub *node) *nwakuPeer {
 	p := &nwakuPeer{
 		t: t, host: p2ptest.Host(t), hub: hub.host, topics: hub.Topics(),

@@ -37,7 +37,7 @@ func TestOriginalsCompare(t *testing.T) {
 		check(topicA, data[:at])
 		check(topicB, data)
 	}
-	if o := (&original{topic: topicA, data: data}); o.equals(topicB, data) { // in case their cache keys collide
+	if o := (&original{topic: topicA, data: data}); o.equals(topicB, data) { // matters if two cache keys collide
 		t.Error("a message is taken for one on another topic")
 	}
 }

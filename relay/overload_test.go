@@ -15,9 +15,11 @@ import (
 // overloadRate is the PeerRate of these tests, in messages a second.
 const overloadRate = 100
 
-// offer calls Publish rate times a second for 30 s, as a server does for its requests: each call has its own
+// overload calls Publish rate times a second for 30 s, as a server does for its requests: each call has its own
 // goroutine and context. It returns how many calls of the last 10 s have succeeded.
-func offer(t *testing.T, n *node, rate int, newContext func() (context.Context, context.CancelFunc)) (accepted int) {
+func overload(
+	t *testing.T, n *node, rate int, newContext func() (context.Context, context.CancelFunc),
+) (accepted int) {
 	var calls sync.WaitGroup
 	var late atomic.Int64
 	for i := range 30 * rate {
@@ -57,7 +59,7 @@ func TestOverloadKeepsThroughput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				a, b := pair(t, Options{PeerRate: overloadRate}, Options{PeerRate: overloadRate})
-				if accepted := offer(t, a, 2*overloadRate, newContext); accepted < 9*overloadRate || accepted > 11*overloadRate {
+				if accepted := overload(t, a, 2*overloadRate, newContext); accepted < 9*overloadRate || accepted > 11*overloadRate {
 					t.Errorf("%d calls succeeded in 10 s, want about %d", accepted, 10*overloadRate)
 				}
 				began := time.Now()
@@ -65,13 +67,13 @@ func TestOverloadKeepsThroughput(t *testing.T) {
 				if waited := time.Since(began); waited > 2*time.Second/overloadRate {
 					t.Errorf("the call after the overload waited %v", waited)
 				}
-				expectAll(t, int(a.stats(topicA).Published), a, b)
+				expectNoLoss(t, int(a.stats(topicA).Published), a, b)
 			})
 		})
 	}
 }
 
-// An application that lags slows Publish to a quarter of PeerRate, and not to nothing.
+// A lagging application slows Publish to a quarter of PeerRate, but no further.
 func TestOverloadWithLaggingApplication(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const lagging = overloadRate / maxSlowdown
@@ -80,7 +82,7 @@ func TestOverloadWithLaggingApplication(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = n.RunApplication(ctx) })
-		if accepted := offer(t, n, 2*overloadRate, callerContexts["deadline"]); accepted < 9*lagging || accepted > 11*lagging {
+		if accepted := overload(t, n, 2*overloadRate, callerContexts["deadline"]); accepted < 9*lagging || accepted > 11*lagging {
 			t.Errorf("%d calls succeeded in 10 s, want about %d", accepted, 10*lagging)
 		}
 		_ = n.Close()
@@ -115,7 +117,7 @@ func TestAdmissionHasOneDeadline(t *testing.T) {
 				if took := time.Since(began); took > limit || float64(s.Published) < limit.Seconds()*overloadRate || s.PublishRefused == 0 {
 					t.Errorf("the calls took %v, want at most %v at the full rate: %+v", took, limit, s)
 				}
-				expectAll(t, int(s.Published), a, b)
+				expectNoLoss(t, int(s.Published), a, b)
 			})
 		})
 	}

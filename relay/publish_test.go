@@ -30,8 +30,8 @@ func TestPublishBytes(t *testing.T) {
 				if err != nil || h != message.Blake3.Sum(topicA, m) {
 					t.Errorf("hash %v, error %v", h, err)
 				}
-				b.passed.wait(t, "deliveries", 1)
-				a.passed.wait(t, "own deliveries", 1)
+				b.deliveries.wait(t, "deliveries", 1)
+				a.deliveries.wait(t, "own deliveries", 1)
 				if !bytes.Equal(got, data) {
 					t.Error("other bytes arrived than were published")
 				}
@@ -86,14 +86,14 @@ func TestPublishBytesRestores(t *testing.T) {
 		n := start(t, Options{Path: path, AllowNoPeers: true, Store: count(&stored), Restore: count(&restored)})
 		r = n.Relay
 		n.publish(topicA, sample(0, 8))
-		n.passed.wait(t, "deliveries", 1)
+		n.deliveries.wait(t, "deliveries", 1)
 		if restored.Load() != 0 {
 			t.Errorf("%v: a message from Publish went to Restore", path)
 		}
 		if _, err := n.PublishBytes(t.Context(), topicA, encode(t, sample(1, 8))); err != nil {
 			t.Fatal(err)
 		}
-		n.passed.wait(t, "deliveries", 2)
+		n.deliveries.wait(t, "deliveries", 2)
 		if stored.Load() != 1 || restored.Load() != 1 {
 			t.Errorf("%v: %d stored and %d restored, want 1 each", path, stored.Load(), restored.Load())
 		}

@@ -51,7 +51,7 @@ func TestReceive(t *testing.T) {
 				b.publish(topicA, sample(4, 8)) // new to a's gossipsub, but a duplicate to its store
 				b.publish(topicA, sample(5, 8))
 				a.seen[Received].wait(t, "copies", 2)
-				a.passed.wait(t, "deliveries", 5)
+				a.deliveries.wait(t, "deliveries", 5)
 				a.awaitValidation(t, topicA)
 				a.closeAndCheck()
 				b.closeAndCheck()

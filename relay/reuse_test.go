@@ -40,9 +40,9 @@ func TestKeptMessagesOutlastLaterOnes(t *testing.T) {
 					m := sample(i, size)
 					want[a.publish(topicA, m)] = encode(t, m)
 					clear(m.Payload)
-					b.passed.wait(t, "deliveries", i+1)
+					b.deliveries.wait(t, "deliveries", i+1)
 				}
-				a.passed.wait(t, "own deliveries", messages)
+				a.deliveries.wait(t, "own deliveries", messages)
 				for range 2 * messages {
 					env := <-kept
 					hash, err := env.Hash(siteAsk)
@@ -71,7 +71,7 @@ func TestPublishBytesSendsNoSpareCapacity(t *testing.T) {
 				if _, err := a.PublishBytes(p2ptest.Deadline(t), topicA, buffer[:len(want)]); err != nil {
 					t.Fatal(err)
 				}
-				b.passed.wait(t, "deliveries", 1)
+				b.deliveries.wait(t, "deliveries", 1)
 				if !bytes.Equal(got, want) {
 					t.Errorf("%d bytes arrived of a message of %d", len(got), len(want))
 				}
@@ -122,17 +122,17 @@ func TestCheckSharingLeavesTheCallersOptions(t *testing.T) {
 func TestSubscriptionFilterLeavesItsInput(t *testing.T) {
 	subs := subOpts(true, strings.Repeat("x", maxTopicLength+1), topicA)
 	want := slices.Clone(subs)
-	within, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).
+	allowed, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).
 		FilterIncomingSubscriptions("peer", subs)
-	if err != nil || len(within) != 1 {
-		t.Fatalf("%d topics passed, want 1: %v", len(within), err)
+	if err != nil || len(allowed) != 1 {
+		t.Fatalf("%d topics passed, want 1: %v", len(allowed), err)
 	}
 	if !slices.Equal(subs, want) {
 		t.Error("the filter has changed its input")
 	}
 }
 
-// A later copy is recognised after the stream has reused the buffer of the first.
+// The cache of originals must copy a message, because the stream reuses the buffer that the message was read into.
 func TestOriginalOutlastsItsField(t *testing.T) {
 	s := standInsOnA()
 	var found []*original
@@ -147,8 +147,8 @@ func TestOriginalOutlastsItsField(t *testing.T) {
 	}
 }
 
-// standIns.replace writes a stand-in over the encoded message. For some topic lengths the stand-in's header is longer
-// than the message's, and overwrites a label in the first field. The label must survive.
+// A tree's label (Seqno) must survive standIns.replace even as a message's first field. replace works in place, and for
+// some topic lengths it writes a longer header, which overlaps that field.
 func TestStandInKeepsALeadingLabel(t *testing.T) {
 	for length := 1; length < 128; length++ {
 		want := &pubsubpb.Message{Seqno: []byte("a label!"), Topic: new(strings.Repeat("t", length)), Data: []byte("data")}
@@ -166,7 +166,8 @@ func TestStandInKeepsALeadingLabel(t *testing.T) {
 	}
 }
 
-// A withheld message keeps its tree's label while it waits in gossipsub's cache and messages with other labels pass.
+// A message that was announced instead of sent keeps its tree's label, even if a message with another label is
+// forwarded before the IWANT arrives.
 func TestWithheldCopyKeepsItsLabel(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		_, parent, other, request := startWithholding(t)

@@ -36,7 +36,7 @@ func testSeen(t *testing.T) {
 	}
 	time.Sleep(2 * time.Minute) // SeenTTL and a sweep
 	send(2)
-	if s := n.stats(topicA); s.Duplicates != copies || s.Delivered != 1 || s.Known != 1 || n.passed.load() != 1 {
+	if s := n.stats(topicA); s.Duplicates != copies || s.Delivered != 1 || s.Known != 1 || n.deliveries.load() != 1 {
 		t.Errorf("two copies after it was forgotten: %+v", s)
 	}
 	if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrDuplicate) {

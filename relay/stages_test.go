@@ -23,9 +23,9 @@ func hangs(ctx context.Context, _ *message.Envelope) error {
 	return ctx.Err()
 }
 
-// startBehindStore starts a relay whose store works like an archive: it has a bounded queue, and calls Stored on a
+// startWithAsyncStore starts a relay whose store works like an archive: it has a bounded queue, and calls Stored on a
 // goroutine of its own. stop ends the relay and the store.
-func startBehindStore(t *testing.T, o Options, queued int, delay time.Duration) (n *node, stop func()) {
+func startWithAsyncStore(t *testing.T, o Options, queued int, delay time.Duration) (n *node, stop func()) {
 	queue := make(chan *message.Envelope, queued)
 	o.Store = func(ctx context.Context, env *message.Envelope) error {
 		select {
@@ -60,17 +60,17 @@ func (n *node) expectDelivered(want uint64) {
 }
 
 func TestStageRepliesBehindStore(t *testing.T) {
-	const askSize = 8
-	for name, c := range map[string]struct{ asks, replies, replySize, queue int }{
-		"to a burst":  {asks: 300, replies: 1, replySize: 16, queue: 64},
-		"with a file": {asks: 1, replies: 400, replySize: 100_000},
+	const requestSize = 8
+	for name, c := range map[string]struct{ requests, replies, replySize, queue int }{
+		"to a burst":  {requests: 300, replies: 1, replySize: 16, queue: 64},
+		"with a file": {requests: 1, replies: 400, replySize: 100_000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				var b *node
 				sent := 0
 				reply := func(ctx context.Context, env *message.Envelope) error {
-					if len(env.Decoded().Payload) != askSize {
+					if len(env.Decoded().Payload) != requestSize {
 						return nil
 					}
 					time.Sleep(time.Millisecond)
@@ -83,18 +83,18 @@ func TestStageRepliesBehindStore(t *testing.T) {
 					}
 					return nil
 				}
-				b, _ = startBehindStore(t, Options{Subscription: c.queue, Stages: []Stage{reply}}, 16, 0)
+				b, _ = startWithAsyncStore(t, Options{Subscription: c.queue, Stages: []Stage{reply}}, 16, 0)
 				a := start(t, Options{})
 				connect(t, a, b)
-				a.burst(0, c.asks, askSize)
-				expectAll(t, c.asks+c.asks*c.replies, a, b)
+				a.burst(0, c.requests, requestSize)
+				expectNoLoss(t, c.requests+c.requests*c.replies, a, b)
 			})
 		})
 	}
 }
 
-// A stage that runs after a store publishes to another relay, with the stage's context. That relay's handler is not
-// waiting for the stage, so the calls must wait for room in its queue instead of overfilling it.
+// A stage called from a store's goroutine publishes to a second relay, and passes on its context. That cannot deadlock,
+// so the calls must wait for room in the second relay's queue instead of overfilling it.
 func TestStageBehindStoreBridges(t *testing.T) {
 	const messages, queue = 100, 16
 	for name, c := range map[string]struct{ ownGoroutine, submit bool }{
@@ -121,7 +121,7 @@ func TestStageBehindStoreBridges(t *testing.T) {
 					}
 					return nil
 				}
-				from, _ := startBehindStore(t, Options{AllowNoPeers: true, Stages: []Stage{bridge}}, queue, 0)
+				from, _ := startWithAsyncStore(t, Options{AllowNoPeers: true, Stages: []Stage{bridge}}, queue, 0)
 				from.burst(0, messages, 8)
 				time.Sleep(time.Minute)
 				to.expectDelivered(messages)
@@ -130,33 +130,33 @@ func TestStageBehindStoreBridges(t *testing.T) {
 	}
 }
 
-// The handler waits for a stage whose Publish waits for the handler. Publish must detect that deadlock before its
-// context times out, and must not wait again for each later reply.
+// A stage publishes replies into the full queue of the topic's handler, which is itself waiting for the stage. Publish
+// must detect that deadlock before its context times out, and must not wait again for each later reply.
 func TestStageBehindStoreRepliesWithTimeout(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const asks, askSize, timeout = 200, 8, 500 * time.Millisecond
+		const requests, requestSize, timeout = 200, 8, 500 * time.Millisecond
 		var n *node
 		sent := 0
 		reply := func(ctx context.Context, env *message.Envelope) error {
 			time.Sleep(time.Millisecond)
-			if len(env.Decoded().Payload) != askSize {
+			if len(env.Decoded().Payload) != requestSize {
 				return nil
 			}
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			sent++
-			_, err := n.Publish(ctx, topicA, sample(sent, 2*askSize))
+			_, err := n.Publish(ctx, topicA, sample(sent, 2*requestSize))
 			return errors.Join(err, ctx.Err())
 		}
-		n, _ = startBehindStore(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{reply}}, 16, 0)
+		n, _ = startWithAsyncStore(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{reply}}, 16, 0)
 		began := time.Now()
-		n.burst(0, asks, askSize)
-		n.passed.wait(t, "asks and replies", 2*asks)
+		n.burst(0, requests, requestSize)
+		n.deliveries.wait(t, "asks and replies", 2*requests)
 		if took := time.Since(began); took > 4*timeout {
 			t.Errorf("the burst took %v", took)
 		}
 		synctest.Wait()
-		n.expectDelivered(2 * asks)
+		n.expectDelivered(2 * requests)
 	})
 }
 
@@ -200,7 +200,7 @@ func TestStageThatIsSlowFinishes(t *testing.T) {
 
 func TestStageWaitsForStalledStoreAtClose(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n, stop := startBehindStore(t, Options{AllowNoPeers: true}, 1, 4*hungStageTimeout)
+		n, stop := startWithAsyncStore(t, Options{AllowNoPeers: true}, 1, 4*hungStageTimeout)
 		n.burst(0, 10, 8)
 		stop()
 		n.expectDelivered(10)
@@ -238,7 +238,7 @@ func TestStageJoinsWhileTopicIsLeft(t *testing.T) {
 	}
 }
 
-// The payload of a published message is a slice of its encoding, which the sharing check must still watch.
+// CheckSharing detects a write to the payload of the node's own message, although the payload aliases the encoding.
 func TestStageWritesToOwnMessage(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		write := func(_ context.Context, env *message.Envelope) error {

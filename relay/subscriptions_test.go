@@ -22,14 +22,14 @@ func subOpts(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpts) {
 }
 
 func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
-	a := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
+	filter := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
 	pass := func(p peer.ID, subs []*pubsubpb.RPC_SubOpts) int {
 		t.Helper()
-		within, err := a.FilterIncomingSubscriptions(p, subs)
+		allowed, err := filter.FilterIncomingSubscriptions(p, subs)
 		if err != nil {
 			t.Fatal("an error would make gossipsub drop the RPC: ", err)
 		}
-		return len(within)
+		return len(allowed)
 	}
 	var many []string
 	for i := range 10 * maxPeerTopics {
@@ -53,7 +53,7 @@ func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
 	for i := range 3 * maxTrackedPeers {
 		pass(peer.ID(fmt.Sprint(i)), subOpts(true, "t"))
 	}
-	if n := a.topics.Len(); n != maxTrackedPeers {
+	if n := filter.topics.Len(); n != maxTrackedPeers {
 		t.Errorf("%d peers are remembered, want %d", n, maxTrackedPeers)
 	}
 }
@@ -67,21 +67,21 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		return m.HeapAlloc
 	}
 	const peers = 100
-	a := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
+	filter := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
 	before := heap()
 	for p := range peers {
 		var long []string
 		for i := range maxPeerTopics {
 			long = append(long, fmt.Sprintf("%d %0*d", p, maxTopicLength-10, i))
 		}
-		if _, err := a.FilterIncomingSubscriptions(peer.ID(fmt.Sprint(p)), subOpts(true, long...)); err != nil {
+		if _, err := filter.FilterIncomingSubscriptions(peer.ID(fmt.Sprint(p)), subOpts(true, long...)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if each := (int64(heap()) - int64(before)) / peers; each > maxPeerTopics*maxTopicLength/2 { // half of what the names would take
+	if each := (int64(heap()) - int64(before)) / peers; each > maxPeerTopics*maxTopicLength/2 { // half the size of the topic names
 		t.Errorf("%d bytes stay of each peer", each)
 	}
-	runtime.KeepAlive(a)
+	runtime.KeepAlive(filter)
 }
 
 func numberedTopics(n int) (topics []string) {

@@ -35,7 +35,7 @@ func TestHub(t *testing.T) {
 		const messages = 300
 		_, leaves := star(t, 24)
 		leaves[0].burst(0, messages, 100)
-		expectAll(t, messages, leaves...)
+		expectNoLoss(t, messages, leaves...)
 	})
 }
 
@@ -77,7 +77,7 @@ func TestBurstOutsideMesh(t *testing.T) {
 		p2ptest.Poll(t, "the PRUNE", func() bool { return b.stats(topicA).Mesh == 1 })
 		b.awaitPeers(2)
 		a.burst(0, burstSize, 100)
-		expectAll(t, burstSize, a, b, c)
+		expectNoLoss(t, burstSize, a, b, c)
 	})
 }
 
@@ -87,18 +87,18 @@ func TestCatchUp(t *testing.T) {
 	n := start(t, Options{})
 	source, earlier, later := dial(t, n), encode(t, sample(0, 8)), encode(t, sample(1, 8))
 	source.send(topicA, earlier)
-	n.passed.wait(t, "deliveries", 1)
+	n.deliveries.wait(t, "deliveries", 1)
 	l := listen(t, n)
 	source.send(topicA, later)
-	n.passed.wait(t, "deliveries", 2)
+	n.deliveries.wait(t, "deliveries", 2)
 	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: proto.String(topicA)}}}})
 	if ids := l.awaitHave(GossipID(topicA, later)); len(ids) != 1 {
 		t.Errorf("the peer hears of %d messages, want 1", len(ids))
 	}
 }
 
-// In a Waku network, a new mesh peer's IHAVE covers a fixed time. In other networks pauses in the traffic barely count,
-// so an old message is announced until newer ones displace it.
+// The IHAVE for a new mesh peer reaches back a fixed time in a Waku network. In other networks it reaches back
+// catchUpSpan, but each gap between messages counts as at most one heartbeat.
 func TestCatchUpReach(t *testing.T) {
 	steady := make([]time.Duration, 100) // a message every second
 	for i := range steady {
@@ -140,7 +140,7 @@ func TestRecent(t *testing.T) {
 	for range 50_000 {
 		r.add("many", now.UnixNano())
 	}
-	if kept, named := len(r.ids), len(r.within(period{from: now}, 10)); kept > 10_000 || named != 10 {
-		t.Errorf("%d ids kept and %d named, want at most 10000 and 10", kept, named)
+	if kept, returned := len(r.ids), len(r.within(period{from: now}, 10)); kept > 10_000 || returned != 10 {
+		t.Errorf("%d ids kept and %d named, want at most 10000 and 10", kept, returned)
 	}
 }

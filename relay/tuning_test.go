@@ -30,7 +30,7 @@ func TestValidateTuning(t *testing.T) {
 	}
 }
 
-// If the gossip id gets longer, so do the IDONTWANTs to a full mesh, and minIDontWantThreshold must grow too.
+// minIDontWantThreshold must be at least the size of one gossip id for each peer of a full mesh.
 func TestGossipIDFitsThreshold(t *testing.T) {
 	if id := GossipID(topicA, encode(t, sample(0, 100))); len(id)*pubsub.GossipSubDhi > minIDontWantThreshold() {
 		t.Errorf("a full mesh is told %d bytes, the least threshold is %d",
@@ -125,12 +125,12 @@ func TestInlineAuto(t *testing.T) {
 
 // RecvRPC counts the ids in IDONTWANTs.
 func (g *controlTracer) RecvRPC(rpc *pubsub.RPC) {
-	for range dontWanted(rpc.GetControl()) {
+	for range idontwantIDs(rpc.GetControl()) {
 		g.unwanted.add()
 	}
 }
 
-func dontWanted(c *pubsubpb.ControlMessage) (ids []string) {
+func idontwantIDs(c *pubsubpb.ControlMessage) (ids []string) {
 	for _, d := range c.GetIdontwant() {
 		ids = append(ids, d.GetMessageIDs()...)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// On a topic that is not joined, Submit returns ErrBusy when no link has room, and lost copies are counted.
+// On a topic that is not joined, Submit returns ErrBusy when no peer's queue has room, and lost copies are counted.
 func TestSubmitUnjoinedToStuckPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{Network: NetworkWaku, Topics: []string{topicB}})
