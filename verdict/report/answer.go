@@ -323,8 +323,8 @@ func redundantWork(run *verdict.Record) (all []finding) {
 
 // leadText returns the text of answer.Lead. For a trace, the text joins the trace's headlines. For a mesh, it gives
 // the CPU time spent on duplicate messages. Otherwise it says how often a message is decoded and hashed on two paths:
-// the path with the most decodes and hashes, and the path of the same scenario with the fewest. It returns "" if
-// nothing was counted.
+// the path with the most decodes and hashes, and the path of the same scenario with the fewest. For msgpath's relay,
+// the receiver's repeated decodes come first. It returns "" if nothing was counted.
 func leadText(run *verdict.Index) string {
 	if run.IsTrace() {
 		var headlines []string
@@ -355,10 +355,12 @@ func leadText(run *verdict.Index) string {
 	compare := func(a, b work) int { return cmp.Compare(a.decodes+a.hashes, b.decodes+b.hashes) }
 	most := slices.MaxFunc(all, compare)
 	least := slices.MinFunc(slices.DeleteFunc(all, func(w work) bool { return w.Scenario != most.Scenario }), compare)
+	opening := ""
 	subject := "In " + most.Name() + ", the code"
 	switch {
 	case most.Path == "":
 	case most.Scenario == macroBaseline.Scenario && paths.IsOwnRelay(sitesOf(run, most.Series)):
+		opening = describeRepeatedDecodes(run, most.Series)
 		subject = "Between two nodes, the " + most.Path + " path"
 	default:
 		subject = "In " + most.Scenario + ", the " + most.Path + " path"
@@ -368,7 +370,18 @@ func leadText(run *verdict.Index) string {
 	if least.Path != most.Path {
 		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), formatHowOften(least.decodes), formatHowOften(least.hashes))
 	}
-	return text
+	return strings.TrimSpace(opening + " " + text)
+}
+
+// describeRepeatedDecodes says how often the receiver of two nodes decodes a message, if that is more than once and
+// the same in every valid run. Otherwise it returns "". The series must be of msgpath's relay, because another relay's
+// decodes may each read different bytes.
+func describeRepeatedDecodes(run *verdict.Index, series verdict.Series) string {
+	decodes := slices.Compact(run.Values(series, "decodes/msg", verdict.Where{Node: verdict.RoleReceiver}))
+	if len(decodes) != 1 || decodes[0] <= 1 || len(run.RunsOf(series)[0].Nodes) != 2 {
+		return ""
+	}
+	return "On the " + series.Path + " path, the receiver decodes the same bytes " + formatHowOften(decodes[0]) + "."
 }
 
 func formatHowOften(n float64) string {

@@ -54,6 +54,13 @@ func (d *document) include(write func(io.Writer) error) {
 
 func (d *document) heading(text string) { d.block("## " + escapeMarkdown(text)) }
 
+// fold calls addContent, and hides the blocks that it adds until the reader opens them. summary is not escaped.
+func (d *document) fold(summary string, addContent func()) {
+	d.block("<details><summary>" + summary + "</summary>")
+	addContent()
+	d.block("</details>")
+}
+
 func (d *document) paragraphs(texts ...string) {
 	for _, text := range texts {
 		d.block(escapeMarkdown(text))
