@@ -157,7 +157,7 @@ func answerHello(t *testing.T, w *wire) {
 	_, _ = w.expect(kindReconcile, 1<<20)
 }
 
-// An initiator that breaks the protocol is counted and shunned too, and none of its messages is accepted.
+// An initiator that breaks the protocol is counted and shunned too, and the offending message is not accepted.
 func TestHostileBegins(t *testing.T) {
 	for name, c := range map[string]struct {
 		play  func(w *wire)

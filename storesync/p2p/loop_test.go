@@ -15,8 +15,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// The loop starts a round of sessions every Interval, give or take Jitter. Until a round has succeeded, it waits only
-// maxStartupInterval.
+// The loop starts a round of sessions every Interval, give or take Jitter. Until a round has succeeded, it waits at
+// most maxStartupInterval.
 func TestLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := pipeSyncer(t, newStore(), Options{Interval: time.Minute, Rand: rand.New(rand.NewPCG(1, 1))})
@@ -100,8 +100,8 @@ func TestRunSyncs(t *testing.T) {
 // ends once no peer has further messages that the store accepts.
 func TestRowOfSessions(t *testing.T) {
 	a := start(t, newStore(), Options{Ask: 1, Batch: 1})
-	slow, other, unwanted := start(t, storeOf(0, 30), Options{}), start(t, storeOf(100, 103), Options{}), start(t, storeOf(200, 203), Options{})
-	for _, n := range []*node{slow, other, unwanted} {
+	slow, other, invalid := start(t, storeOf(0, 30), Options{}), start(t, storeOf(100, 103), Options{}), start(t, storeOf(200, 203), Options{})
+	for _, n := range []*node{slow, other, invalid} {
 		p2ptest.Connect(t, a.host, n.host)
 	}
 	peers := []peer.ID{slow.host.ID(), other.host.ID()}
@@ -116,7 +116,7 @@ func TestRowOfSessions(t *testing.T) {
 	}
 	before := a.Stats().Sessions[Began]
 	a.accept = func(*message.Envelope) (bool, error) { return false, ErrRefused }
-	peers = []peer.ID{unwanted.host.ID()}
+	peers = []peer.ID{invalid.host.ID()}
 	a.runRound(p2ptest.Deadline(t))
 	if got := a.Stats().Sessions[Began]; got[Partial] != before[Partial]+1 {
 		t.Errorf("sessions %v after %v, want one more: nothing was taken", got, before)

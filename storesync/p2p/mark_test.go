@@ -161,7 +161,7 @@ func TestOldMessageIsCompared(t *testing.T) {
 	}
 }
 
-// However often storing a message has failed, the message is fetched soon after the store recovers.
+// Even after maxFailures failures to store a message, the message is fetched again once the retry backoff has passed.
 func TestStoreRecovers(t *testing.T) {
 	for failing := range sides {
 		p := newPair(t, newStore().join(topic), newStore().join(topic), Options{Refusals: 5})
@@ -177,7 +177,7 @@ func TestStoreRecovers(t *testing.T) {
 	}
 }
 
-// However often the peer has failed to load a message, the message is fetched soon after the peer's store recovers.
+// Even if the peer has failed maxFailures times to load a message, it is asked again once the retry backoff has passed.
 func TestPeerStoreRecovers(t *testing.T) {
 	for failing := range sides {
 		p := newPair(t, newStore().join(topic), newStore().join(topic), Options{Refusals: 5})

@@ -10,9 +10,9 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// A peer of an earlier release does not send its topics, so its unwanted messages are fetched and refused. Here they
+// If a peer does not send its topics, its messages on topics that this side lacks are fetched and refused. Here they
 // far exceed Options.Refusals, which forces a sweep: syncing one time window after another. The sweep must fetch all
-// wanted messages, whichever side initiates, and must not refetch the unwanted ones afterwards.
+// wanted messages, whichever side initiates, and must not refetch the refused ones afterwards.
 func TestSweep(t *testing.T) {
 	const messages, every = 2000, 20
 	for by := range sides {
@@ -72,7 +72,7 @@ func TestSweepBeginsAgain(t *testing.T) {
 	}
 }
 
-// A peer of an earlier release cannot report data loss, so a session after a reconnect compares all messages again.
+// A peer that speaks only protocol ID cannot report data loss, so a session after a reconnect compares all messages.
 func TestEarlierReleaseIsRefilled(t *testing.T) {
 	sa, sb := storeOf(0, 10).join(topic), storeOf(0, 10).fill("other", 0, 3)
 	a, b := start(t, sa, Options{Range: 1}), start(t, sb, Options{})

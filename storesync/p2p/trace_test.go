@@ -59,8 +59,8 @@ func (c recordedConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// One side's FrameBytes limits the frames of both sides, except for message frames. That holds even if one store has
-// 5000 messages and the other none (amethyst PR#3871).
+// One side's FrameBytes limits the frames of both sides, except for messages and scopes. That holds even if one store
+// has 5000 messages and the other none (amethyst PR#3871).
 func TestFrameLimit(t *testing.T) {
 	for _, empty := range []Side{Began, Answered} {
 		for _, small := range []Side{Began, Answered} {

@@ -31,8 +31,8 @@ func startUnequal(t testing.TB, messages int, empty Side, answering Options) (be
 	return start(t, stores[Began], Options{}), start(t, stores[Answered], answering)
 }
 
-// Requests are pipelined, so a transfer in either direction does not cost a round trip per batch. That holds even with
-// a peer that takes only 64 ids per batch, as earlier releases did.
+// A large transfer takes few round trips in either direction. Requests are pipelined, so fetching is fast even from a
+// peer that takes only 64 ids per batch, as earlier releases did.
 func TestRoundTrips(t *testing.T) {
 	const messages, maxTrips = 4000, 14 // without pipelining, batches of 64 take 70 (fetch) or 130 (offer) trips
 	for name, c := range map[string]struct {

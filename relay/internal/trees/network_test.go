@@ -30,7 +30,7 @@ const (
 	hung                 // does nothing
 	withholder           // announces each message as soon as it is published anywhere
 	forger               // is first to deliver half of the messages, but labels them as a random publisher's
-	closer               // like forger, but keeps the true label and sends Close for each message
+	closer               // like forger with the true label, so neighbours close their other links; also sends Close
 )
 
 // A sim is a network of Routers in virtual time, with a model of gossipsub and links that deliver in order.

@@ -350,7 +350,7 @@ func TestRemovedLinksKeepNothing(t *testing.T) {
 }
 
 // FuzzRouter calls the Router's methods in any order, with two input bytes per call. Afterwards the Router must have
-// announced each withheld copy and requested each missing message, and must have no Tick due.
+// announced each withheld copy that its peer still needs, requested each missing message, and have no Tick due.
 func FuzzRouter(f *testing.F) {
 	f.Add([]byte{0, 0x40, 1, 0, 2, 0x50, 3, 0x10, 5, 0x10, 6, 0x21, 8, 3, 4, 0x10, 7, 0x20, 8, 255})
 	f.Fuzz(func(t *testing.T, steps []byte) {
