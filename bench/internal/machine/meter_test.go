@@ -3,6 +3,7 @@ package machine
 import (
 	"math/rand/v2"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ func valueOf(samples []verdict.Sample, metric string) float64 {
 // A Meter's samples must match a known load: 2000 allocations, of which 500 stay live, 3 GCs and a 50 ms busy loop.
 func TestMeter(t *testing.T) {
 	const n, size, kept = 2000, 4096, 500
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // makes the number of GCs exact
 	defer func() { sink = nil }()
 	sink = make([][]byte, 0, n)
 	m, began := NewMeter(2, 0), time.Now()
@@ -47,7 +49,7 @@ func TestMeter(t *testing.T) {
 		verdict.Allocated:   {size, size * 1.5},
 		verdict.LiveHeap:    {kept * size * 0.5, kept * size * 1.5},
 		verdict.PeakHeap:    {n * size, 1e9},
-		verdict.Collections: {3, 6}, // the GCs that Settle and Samples force must not count
+		verdict.Collections: {3, 3}, // the GCs that Settle and Samples force must not count
 		verdict.WallTime:    {0.05 / n, elapsed / n},
 		verdict.CPUTime:     {0.001 / n, (elapsed + 0.02) * float64(runtime.NumCPU()) / n},
 	} {
