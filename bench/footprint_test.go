@@ -28,7 +28,7 @@ func TestRunThatCannotFitIsRefused(t *testing.T) {
 	}
 }
 
-// The heap must not grow with the number of messages, unless Options.WholeRuns generates them all in advance.
+// The heap must not hold the payloads of a whole run, unless Options.WholeRuns generates them all in advance.
 func TestHarnessKeepsNoPayloads(t *testing.T) {
 	if ranInSubprocess(t) {
 		return

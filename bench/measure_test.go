@@ -28,7 +28,8 @@ func TestCPUProfileShowsTheMeasuredPath(t *testing.T) {
 	}
 }
 
-// MessageTime ends when the application gets a message. Latency ends earlier, when the archive commits it.
+// MessageTime ends when the application gets a message, and Latency when the archive commits it. On the default
+// network, the commit comes first.
 func TestMessageTimeIsPerMessage(t *testing.T) {
 	o := smallOptions(Macro)
 	o.Paths = []string{"zerocopy"}

@@ -264,7 +264,7 @@ func BenchmarkEarlyCleanup(b *testing.B) {
 	report = counterstest.PerOp(b, counters.New())
 }
 
-// A cleanup registered before PerOp runs too late to report the counts, and the error must say how to fix that.
+// If a cleanup is registered before PerOp, it reports the counts too late, and the error must say how to fix that.
 // Suggesting defer is not enough: a user may need the cleanup to drain a worker first. The benchmark runs in a
 // subprocess, because testing.Benchmark discards error messages.
 func TestPerOpNamesOrderOfCleanups(t *testing.T) {
