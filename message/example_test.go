@@ -16,8 +16,8 @@ var (
 	siteArchive = counters.NewSite("example.archive")
 )
 
-// A publisher seals a message; a receiver wraps the bytes and asks for what it
-// needs. Both name the message by the same key.
+// A publisher encodes a message with Seal. A receiver passes the bytes to Wrap, and the Envelope decodes and hashes
+// them on demand. Both get the same key.
 func Example() {
 	const topic = "/waku/2/rs/0/0"
 	sealed, err := message.Seal(counters.New(), message.Format{}, topic, &pb.WakuMessage{
@@ -48,7 +48,7 @@ func Example() {
 	// a9774a110842fc1cdde1d508346ece32459e5da046b73b242341799b538b9c0e
 }
 
-// Bytes that are no valid message give the same error to everyone who asks.
+// If the bytes are not a valid message, Message and Hash return the same error.
 func ExampleEnvelope_Message() {
 	e := message.Wrap(counters.New(), message.Format{}, "/waku/2/rs/0/0", nil)
 	_, err := e.Message(siteArchive)

@@ -106,7 +106,7 @@ func (i hashInput) message() *pb.WakuMessage {
 func (i hashInput) hash(a message.Algorithm) message.Hash { return a.Sum(i.Topic, i.message()) }
 
 // Splitting the same bytes into fields in two different ways must give different hashes. Short inputs from a small
-// alphabet make nearly equal splits likely.
+// alphabet make a collision likely if the framing is ambiguous.
 func TestBlake3Framing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		joined := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 2, 8, 'a'}), 8, 40).Draw(t, "joined")

@@ -11,7 +11,6 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// benchMessage returns a message with a payload of kB*1000 bytes.
 func benchMessage(kB int) *pb.WakuMessage {
 	return &pb.WakuMessage{
 		Payload:      make([]byte, kB*1000),

@@ -18,7 +18,6 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// readTestdata decodes the JSON file testdata/name into v.
 func readTestdata(t testing.TB, name string, v any) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", name))
@@ -99,9 +98,9 @@ func TestWakuSHA256Vectors(t *testing.T) {
 	}
 }
 
-// SIMD code can give wrong output, as it did with one compiler (BLAKE3#271 and #392). The library picks the fastest
-// code for the processor, so environment variables force it to use the slower code too. BLAKE3_PUREGO acts like the
-// build tag purego.
+// SIMD code can give wrong hashes, as it did with one compiler (BLAKE3#271 and #392). The library picks its fastest
+// implementation, so this test selects the others by environment variable. BLAKE3_PUREGO acts like the build tag
+// purego.
 func TestBlake3OnEveryPath(t *testing.T) {
 	tests := []string{"TestBlake3Vectors"}
 	if !testing.Short() {

@@ -25,7 +25,7 @@ type wireCase struct {
 	ID, Wire, Why, Source string
 	OK                    bool
 	Fields                map[string]string // the fields that are present, by name
-	Unknown, Remarshal    string            // hex; a truncated Unknown ends like "...(4000 bytes)"
+	Unknown, Remarshal    string            // hex; a long Unknown is abbreviated as "prefix...(4000 bytes)"
 }
 
 func wireCases(t testing.TB) []wireCase {

@@ -17,6 +17,7 @@ func TestDeprecatedFileDescribesTheSchema(t *testing.T) {
 	}
 }
 
+// order.proto imports "message.proto" without its directory, as an application's schema may.
 func TestSchemaThatImportsTheBareNameWorks(t *testing.T) {
 	want := &order.Order{Message: &pb.WakuMessage{Payload: []byte("payload"), Timestamp: proto.Int64(7)}}
 	for name, codec := range map[string]struct {
