@@ -35,7 +35,7 @@ func received(t testing.TB, counts counters.Set, d message.Decoder, m *pb.WakuMe
 	return message.Wrap(counts, message.Format{Decoder: d}, topic, data)
 }
 
-// envelope returns a message with n as its timestamp and in its payload.
+// envelope returns a message whose timestamp and payload are both the number n.
 func envelope(t testing.TB, n int) *message.Envelope {
 	return received(t, counters.Set{}, message.Aliasing, archivetest.Numbered(uint64(n), int64(n), 8).Message)
 }
@@ -91,7 +91,7 @@ func requireIs(t *testing.T, what string, err, want error) {
 	}
 }
 
-func requireBalanced(t *testing.T, s archive.Stats) {
+func requireStatsAddUp(t *testing.T, s archive.Stats) {
 	t.Helper()
 	if sum := s.Stored + s.Duplicates + s.Failed + s.Ephemeral + s.Queued; sum != s.Accepted {
 		t.Fatalf("accepted %d, answered and queued %d: %+v", s.Accepted, sum, s)
@@ -222,7 +222,7 @@ func TestFullQueueBlocks(t *testing.T) {
 		}
 		synctest.Wait()
 		requireStored(t, a.Archive, 0, 1, 2)
-		requireBalanced(t, a.Stats())
+		requireStatsAddUp(t, a.Stats())
 	})
 }
 
@@ -247,8 +247,8 @@ func TestBadMessageIsRefused(t *testing.T) {
 	}
 }
 
-// The backend gets the received payload, not a copy. The archive shares one hash with the Envelope's other
-// consumers.
+// The backend must get the received payload, not a copy. A later call of Envelope.Hash must reuse the hash that the
+// archive computed.
 func TestPassesTheReceivedBytes(t *testing.T) {
 	env := received(t, counters.New(), message.Aliasing, archivetest.Numbered(1, 1, 50_000).Message)
 	var rows []archive.Row
@@ -274,8 +274,8 @@ func TestPassesTheReceivedBytes(t *testing.T) {
 	requireCounts(t, env.Counts(), counters.Counts{Decodes: 1, DecodedBytes: uint64(len(data)), Hashes: 1, HashedBytes: 50_000})
 }
 
-// requireCounts fails unless counts has exactly want, all at one call site of package archive. msgpath.lock pins the
-// site's name.
+// requireCounts fails unless counts equals want, all counted at one call site in package archive. The site's exact
+// name is left for msgpath.lock to check.
 func requireCounts(t *testing.T, counts counters.Set, want counters.Counts) {
 	t.Helper()
 	if !counters.Enabled {

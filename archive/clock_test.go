@@ -15,8 +15,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A wrong clock alone must not make Retention.Age delete anything. If a message with the wrong time is stored too,
-// at most an hour's worth of messages may be lost per minute.
+// A wrong clock alone must not expire any message. A message stored with the wrong time may expire others, but the age
+// cutoff must advance by at most an hour per minute.
 func TestWrongClock(t *testing.T) {
 	const day, hours = 24 * time.Hour, 30 * 24
 	for name, c := range map[string]struct {
@@ -71,7 +71,7 @@ func TestWrongClock(t *testing.T) {
 	}
 }
 
-// After a downtime longer than Retention.Age, a node deletes only an hour's worth of messages per minute.
+// After a downtime longer than Retention.Age, the age cutoff catches up by only an hour per minute.
 func TestRetentionAfterAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := archive.NewMemory()

@@ -9,16 +9,16 @@ import (
 )
 
 type (
-	wrapper struct{ archive.Backend }
-	nested  struct{ *wrapper }
-	Wider   interface{ archive.Backend }
-	widened struct {
+	wrapper     struct{ archive.Backend }
+	nested      struct{ *wrapper }
+	Wider       interface{ archive.Backend }
+	embedsWider struct {
 		io.Writer
 		Wider
 	}
-	overrider struct{ archive.Backend }
-	hider     struct{ backend }
-	backend   interface{ archive.Backend }
+	overrider     struct{ archive.Backend }
+	embedsPrivate struct{ backend }
+	backend       interface{ archive.Backend }
 )
 
 func (overrider) Fsync(context.Context) error { return nil }
@@ -33,9 +33,9 @@ func TestAs(t *testing.T) {
 		"embedded":                 {wrapper{inner}, inner},
 		"twice, through a pointer": {&wrapper{wrapper{inner}}, inner},
 		"in an embedded struct":    {nested{&wrapper{inner}}, inner},
-		"as another interface":     {widened{io.Discard, inner}, inner},
+		"as another interface":     {embedsWider{io.Discard, inner}, inner},
 		"the wrapper's own":        {wrapper{overrider{inner}}, overrider{inner}},
-		"unexported":               {hider{inner}, nil},
+		"unexported":               {embedsPrivate{inner}, nil},
 		"nil field":                {wrapper{}, nil},
 		"nil struct":               {nested{}, nil},
 		"nil pointer":              {(*wrapper)(nil), nil},

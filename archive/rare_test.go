@@ -39,7 +39,7 @@ func (b damagedBackend) Select(ctx context.Context, s archive.Selection) ([]arch
 }
 
 func TestKeysLeavesOutDamagedRows(t *testing.T) {
-	for _, damaged := range []int64{5, 511} {
+	for _, damaged := range []int64{5, 511} { // 511 is the last row of the first page
 		n := 0
 		for _, err := range archive.Keys(t.Context(), newDamagedBackend(t, 1000, damaged)) {
 			if err != nil {
@@ -53,7 +53,7 @@ func TestKeysLeavesOutDamagedRows(t *testing.T) {
 	}
 }
 
-// emptiedBackend simulates a shared database that another archive empties right after Size exceeds maxBytes.
+// emptiedBackend deletes all rows whenever Size reports more than maxBytes, as if another archive had just pruned.
 type emptiedBackend struct {
 	archive.Backend
 	selects atomic.Int64
@@ -61,7 +61,7 @@ type emptiedBackend struct {
 
 const (
 	maxBytes   = 1000
-	maxSelects = 10_000 // more indicates an endless loop
+	maxSelects = 10_000 // more calls of Select indicate an endless loop
 )
 
 func (b *emptiedBackend) Size(ctx context.Context) (archive.Size, error) {

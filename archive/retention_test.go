@@ -18,8 +18,8 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// Run calls Prune at the start and at each interval, and the next call makes up for a failed one. Age is measured
-// from the newest message that is not ahead of Options.Now, so the last three messages never expire.
+// Run calls Prune at the start and at each interval, even after a failure. Retention.Age is measured from the newest
+// message that is not in the future, so the last three messages never expire.
 func TestRetentionRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &failingDeleter{Memory: archive.NewMemory()}
@@ -37,7 +37,7 @@ func TestRetentionRuns(t *testing.T) {
 			Logger: slog.New(slog.DiscardHandler),
 		})
 		time.Sleep(30 * time.Second) // check halfway between two calls of Prune
-		if b.gateCalls.Load() == 0 {
+		if b.mayPruneCalls.Load() == 0 {
 			t.Error("Run did not call Prune at the start")
 		}
 		for minute := range 14 {
@@ -64,11 +64,11 @@ type failingDeleter struct {
 	fail  atomic.Bool
 	panic atomic.Bool
 
-	gateCalls atomic.Int64 // calls of MayPrune, which each Prune makes
+	mayPruneCalls atomic.Int64 // nonzero once Prune has run
 }
 
 func (f *failingDeleter) MayPrune(context.Context) (time.Duration, error) {
-	f.gateCalls.Add(1)
+	f.mayPruneCalls.Add(1)
 	return 0, nil
 }
 
@@ -129,7 +129,8 @@ func TestRetentionOfTwoArchives(t *testing.T) {
 	}
 }
 
-// pruneInterleaved lets the second archive prune once skip hook calls have passed. It returns the total of calls.
+// pruneInterleaved prunes one archive. Its backend's hook prunes a second archive at every call but the first skip
+// calls. The result is how often the hook ran.
 func pruneInterleaved(t *testing.T, skip int) (calls int) {
 	b := &hookBackend{Memory: archive.NewMemory()}
 	var rows []archive.Row
@@ -309,8 +310,8 @@ func TestRecountDelaysOnlyDeletions(t *testing.T) {
 	})
 }
 
-// Store sync starts while the backend still recounts its rows. The floor, below which Restore refuses keys, must be
-// set by then, or sync would bring back messages that were pruned before the restart.
+// After a restart, a full archive's Restore must refuse older messages even while the backend is recounting its rows.
+// Otherwise store sync, which starts meanwhile, would bring pruned messages back.
 func TestFloorDoesNotWaitForRecount(t *testing.T) {
 	for name, c := range map[string]struct {
 		retention archive.Retention

@@ -17,7 +17,7 @@ import (
 )
 
 // padded returns a message with every field, and an unknown field of size bytes.
-func padded(size int) *pb.WakuMessage {
+func paddedMessage(size int) *pb.WakuMessage {
 	m := &pb.WakuMessage{
 		Payload: []byte("payload"), ContentTopic: "topic", Meta: []byte("meta"), RateLimitProof: []byte("proof"),
 		Version: proto.Uint32(1), Timestamp: proto.Int64(1), Ephemeral: proto.Bool(false),
@@ -26,25 +26,25 @@ func padded(size int) *pb.WakuMessage {
 	return m
 }
 
-// Memory must strip unknown fields from a copy, because the Envelope's other consumers still read the original.
+// When Memory strips unknown fields, it must not modify the Envelope's message, which other consumers read.
 func TestMemoryLeavesTheSharedMessage(t *testing.T) {
 	for _, size := range []int{10, 10_000} {
-		env := received(t, counters.Set{}, message.Aliasing, padded(size))
+		env := received(t, counters.Set{}, message.Aliasing, paddedMessage(size))
 		shared, err := env.Message(counters.Site{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		payload := &shared.Payload[0]
 		storeOne(t, archive.NewMemory(), env)
-		if !proto.Equal(shared, padded(size)) || &shared.Payload[0] != payload {
+		if !proto.Equal(shared, paddedMessage(size)) || &shared.Payload[0] != payload {
 			t.Errorf("padding of %d bytes: the archive has written to the Envelope's message", size)
 		}
 	}
 }
 
-// Even a pointer to a scalar field would keep the decoded message, and so its buffer, in memory.
+// The stored row must not point into the decoded message, even at a scalar field, or the buffer is never freed.
 func TestPaddedBufferIsFreed(t *testing.T) {
-	env := received(t, counters.Set{}, message.Aliasing, padded(10_000))
+	env := received(t, counters.Set{}, message.Aliasing, paddedMessage(10_000))
 	buffer := weak.Make(&env.Bytes()[0])
 	row := storeOne(t, archive.NewMemory(), env)
 	if runtime.GC(); buffer.Value() != nil {
@@ -65,7 +65,7 @@ func TestCommittedBatchIsFreed(t *testing.T) {
 	runtime.KeepAlive(a)
 }
 
-// The loop over Pages runs after Pages has returned, when the caller may have reused any part of its Query.
+// Pages returns a lazy iterator, so it must deep-copy the Query, which the caller may modify before iterating.
 func TestPagesKeepsNothingOfItsQuery(t *testing.T) {
 	b, rows := fiftyRows(t)
 	a := start(t, b, archive.Options{})
