@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// The test server runs with fsync off.
+// These timings exclude fsync, which the test server turns off.
 func BenchmarkDatabase(b *testing.B) {
 	archivetest.Benchmark(b, func(b *testing.B) archive.Backend { return open(b, postgrestest.Database(b)) })
 }

@@ -19,8 +19,9 @@ var (
 	keepAll = archive.Retention{}
 	keepTwo = archive.Retention{Count: 2}
 
-	// A node announces its retention to the others with a claim. fastRenew renews the claim every 100 ms, and gives
-	// a disconnected node a grace period of 500 ms before pruning.
+	// Each node publishes its retention as a claim: a database row with a lease, plus an advisory lock. With
+	// fastRenew, a node renews its claim every 100 ms. Before pruning, it waits a grace period of 500 ms for a
+	// disconnected node with a different retention to return.
 	fastRenew = postgres.Options{Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
 	// With slowRenew, only MayPrune renews the claim, and the grace period outlasts the test.
 	slowRenew = postgres.Options{Timeout: 10 * time.Hour, Logger: fastRenew.Logger}
@@ -69,8 +70,8 @@ func (n node) requirePruneWaits(t *testing.T) {
 	}
 }
 
-// cutClaims terminates the sessions that hold claims, as if their nodes were killed.
-func cutClaims(t *testing.T, url string) {
+// killClaimSessions terminates the sessions that hold claims, as if their nodes were killed.
+func killClaimSessions(t *testing.T, url string) {
 	t.Helper()
 	const holders = ` FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
 	conn := connect(t, url)
@@ -90,7 +91,8 @@ func TestHashIsRecorded(t *testing.T) {
 	must(t, d.Join(t.Context(), message.WakuSHA256, keepAll))
 }
 
-// Earlier releases recorded no hash algorithm, so Join infers it from the messages. A refused Join records none.
+// Earlier releases recorded no hash algorithm, so Join infers it from the messages. A failed Join must not record its
+// own algorithm.
 func TestHashIsInferred(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
@@ -178,10 +180,10 @@ func TestRetentionConflict(t *testing.T) {
 	}
 }
 
-// After a node crashes, one with another retention can join, and prunes after the grace period.
+// After a node crashes, a node with a different retention can join, and prunes after the grace period.
 func TestRetentionAfterACrash(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, string){
-		"killed": cutClaims,
+		"killed": killClaimSessions,
 		"vanished": func(t *testing.T, url string) { // the session stays open, but the lease expires
 			exec(t, connect(t, url), "UPDATE messages_claims SET lease = '0s'")
 		},
@@ -204,14 +206,14 @@ func TestRetentionAfterACrash(t *testing.T) {
 	}
 }
 
-// A node with another retention joins while the first is disconnected. The new node must delete nothing, and its
-// Ready must fail once the first reconnects.
+// While the first node is disconnected, a second joins with a different retention. The second node must delete
+// nothing, and must stop being ready once the first reconnects.
 func TestClaimReturns(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
 	first := joinNode(t, slowRenew, url, keepAll)
 	first.fill(t)
-	cutClaims(t, url)
+	killClaimSessions(t, url)
 	second := joinNode(t, slowRenew, url, keepTwo)
 	second.requirePruneWaits(t)
 
@@ -247,7 +249,7 @@ func TestClaimIsAwaitedAfterARestart(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
 	joinNode(t, slowRenew, url, keepAll)
-	cutClaims(t, url)
+	killClaimSessions(t, url)
 	exec(t, connect(t, url), "UPDATE messages_claims SET renewed = pg_postmaster_start_time() - interval '1s'")
 	second := joinNode(t, fastRenew, url, keepTwo)
 	ctx, cancel := context.WithTimeout(t.Context(), fastRenew.Timeout) // twice the grace period
@@ -266,7 +268,7 @@ func TestReadOnlyClaimsNothing(t *testing.T) {
 	joinNode(t, postgres.Options{ReadOnly: true}, url, keepTwo)
 }
 
-// Advisory locks belong to the database, but each schema has an archive of its own.
+// Archives in different schemas are independent, although advisory locks are database-wide.
 func TestSchemasDoNotConflict(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)

@@ -24,7 +24,7 @@ func noError(t testing.TB, err error) {
 	}
 }
 
-func opened(t testing.TB, o Options, url string) *Database {
+func mustOpen(t testing.TB, o Options, url string) *Database {
 	t.Helper()
 	d, err := o.Open(t.Context(), url)
 	noError(t, err)
@@ -36,7 +36,7 @@ func opened(t testing.TB, o Options, url string) *Database {
 // one. Afterwards each client gets its answer.
 func TestQueriesForRareTopics(t *testing.T) {
 	const messages, size, retained = 200, 5000, 50 * 5000
-	d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
+	d := mustOpen(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // expires only if the test hangs
 	defer cancel()
 	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Bytes: retained, Age: time.Hour}, PruneAfter: make(chan struct{})})
@@ -84,7 +84,7 @@ func TestQueryCostsItsPage(t *testing.T) {
 			if prepare == "" {
 				testutil.Slow(t)
 			}
-			d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
+			d := mustOpen(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
 			_, err := d.writePool.Exec(t.Context(), "ALTER TABLE messages SET (autovacuum_enabled = FALSE)")
 			noError(t, err)
 			analyzed := archive.Size{}
@@ -113,17 +113,17 @@ func TestQueryCostsItsPage(t *testing.T) {
 
 func BenchmarkTopics(b *testing.B) {
 	testutil.Slow(b)
-	topictest.Benchmark(b, func() archive.Backend { return opened(b, Options{}, postgrestest.Database(b)) })
+	topictest.Benchmark(b, func() archive.Backend { return mustOpen(b, Options{}, postgrestest.Database(b)) })
 }
 
 // The backend must work through PgBouncer in session mode, which by default refuses most startup parameters.
 func TestSessionPooler(t *testing.T) {
 	direct := postgrestest.Database(t)
-	_, err := opened(t, Options{}, direct).writePool.Exec(t.Context(), "CREATE SCHEMA other")
+	_, err := mustOpen(t, Options{}, direct).writePool.Exec(t.Context(), "CREATE SCHEMA other")
 	noError(t, err)
 	url := postgrestest.Pooled(t, direct, "pool_mode = session") + "&search_path=other"
-	for range 2 { // the second node gets the server connections of the first
-		d, model := opened(t, Options{}, url), archive.NewMemory()
+	for range 2 { // the second round reuses PgBouncer's server connections
+		d, model := mustOpen(t, Options{}, url), archive.NewMemory()
 		noError(t, d.Join(t.Context(), message.Blake3, archive.Retention{Count: 1000}))
 		topictest.Fill(t, 0, 100, d, model)
 		topictest.RequireSame(t, d, model, topictest.Selections()["several/forward"])
@@ -140,10 +140,10 @@ func TestSessionPooler(t *testing.T) {
 	}
 }
 
-// A restarted index migration waits for a dump's table lock, but must not block inserts meanwhile.
+// When the index migration is rerun, it waits for a table lock such as pg_dump's. It must not block inserts meanwhile.
 func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
 	url := postgrestest.Database(t)
-	running := opened(t, Options{}, url)
+	running := mustOpen(t, Options{}, url)
 	_, err := running.writePool.Exec(t.Context(), "DELETE FROM messages_version WHERE version_id = 5")
 	noError(t, err)
 	dump, err := running.queryPool.Begin(t.Context())
@@ -171,10 +171,10 @@ func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
 	noError(t, dump.Rollback(t.Context()))
 	noError(t, <-migrated)
 
-	// Creating an archive earlier on the search path must not drop the existing archive's index.
+	// Creating an archive in the first schema of search_path must not drop the index in the second schema.
 	_, err = running.writePool.Exec(t.Context(), "CREATE SCHEMA other")
 	noError(t, err)
-	opened(t, Options{}, url+"&search_path=other,public")
+	mustOpen(t, Options{}, url+"&search_path=other,public")
 	var indexes int
 	noError(t, running.writePool.QueryRow(t.Context(), "SELECT count(*) FROM pg_index JOIN pg_class ON oid = indexrelid WHERE relname = 'messages_by_topics' AND indisvalid").Scan(&indexes))
 	if indexes != 2 {

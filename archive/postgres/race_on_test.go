@@ -4,8 +4,8 @@ package postgres
 
 import "flag"
 
-// Most random cases use one goroutine, so ten show the race detector as much as a hundred. The flag -rapid.checks
-// overrides this.
+// Run 10 cases per property test instead of 100. Most use one goroutine, so more would find no more races. The flag
+// -rapid.checks overrides this.
 func init() {
 	if err := flag.Set("rapid.checks", "10"); err != nil {
 		panic(err)

@@ -12,7 +12,7 @@ import (
 func TestTransactionTimeoutIsLifted(t *testing.T) {
 	url := postgrestest.Database(t)
 	postgrestest.SetTransactionTimeout(t, url)
-	d := opened(t, Options{}, url)
+	d := mustOpen(t, Options{}, url)
 
 	const show = "SHOW transaction_timeout"
 	for name, row := range map[string]pgx.Row{
