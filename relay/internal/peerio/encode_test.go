@@ -106,7 +106,7 @@ func TestEncode(t *testing.T) {
 		}
 		slices.Sort(want)
 		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Fatalf("%d statements, want %d", len(got), len(want))
+			t.Fatalf("%d entries, want %d", len(got), len(want))
 		}
 	})
 }

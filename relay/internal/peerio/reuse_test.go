@@ -29,7 +29,7 @@ func TestInterleavedStreamsKeepTheirFields(t *testing.T) {
 	var streams [2]io.Reader
 	for i := range streams {
 		for n := range 4 {
-			data := bytes.Repeat([]byte{byte(10*i + n)}, 300+100*i) // same pool size class, but different length prefixes
+			data := bytes.Repeat([]byte{byte(10*i + n)}, 300+100*i) // same pool size class, different length prefixes
 			rpc, err := proto.Marshal(&pb.RPC{Publish: []*pb.Message{{Data: data}}})
 			if err != nil {
 				t.Fatal(err)
