@@ -298,7 +298,9 @@ func TestRefusedTransfer(t *testing.T) {
 	have := storeOf(0, 3)
 	a, h := start(t, newStore(), Options{}), newHostile(t)
 	h.answer(func(w *wire, _ network.Stream) {
-		answerRounds(t, w, have)
+		if k, ids := answerRounds(t, w, have); k != kindWant || len(ids) != 3*idSize {
+			t.Errorf("got %v of %d bytes, want a request for all 3 messages", k, len(ids))
+		}
 		_ = w.write(kindDecline, []byte("unwanted peer"))
 		_ = w.flush()
 		_, _, _ = w.read(1 << 10)
