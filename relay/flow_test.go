@@ -165,7 +165,7 @@ func TestSlowConsumers(t *testing.T) {
 	}
 }
 
-// An application misses no message if it consumes faster than a quarter of PeerRate.
+// An application misses none of the node's own messages if it consumes faster than a quarter of PeerRate.
 func TestSlowApplicationSlowsPublish(t *testing.T) {
 	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
@@ -390,7 +390,7 @@ func TestApplicationPublishes(t *testing.T) {
 	})
 }
 
-// Publish never blocks a stage that runs in the handler: it returns ErrBusy once the handler's queue is full. It must
+// A stage that runs in the handler gets ErrBusy from Publish as soon as the handler's queue is full. Publish must
 // not wait for subscribers either, because they may be waiting for this handler.
 func TestHandlerPublishes(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {

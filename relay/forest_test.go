@@ -129,7 +129,7 @@ func startWithholding(t *testing.T) (n *node, parent, other *listener, request *
 	return n, parent, other, &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{GossipID(topicA, data[1])}}}}
 }
 
-// A peer can still request a withheld message just before Options.maxWait has passed.
+// A peer can request a withheld message for as long as a queued one would wait for it: Options.maxWait.
 func TestTreesPausedPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := startWithholding(t)

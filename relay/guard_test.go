@@ -59,7 +59,7 @@ func TestGuardPaces(t *testing.T) {
 	})
 }
 
-// A peer that sends only invalid messages is disconnected, and again when it reconnects. A peer that also sends valid
+// A peer that sends only invalid messages is disconnected, and again when it reconnects. A peer that sends mostly valid
 // messages stays.
 func TestGuardBans(t *testing.T) {
 	var refused count
@@ -150,11 +150,19 @@ func TestGuardTrustsDialed(t *testing.T) {
 	}
 }
 
-// With PeerRateOff, a peer is not banned for invalid messages.
+// With PeerRateOff, a peer is neither banned for invalid messages nor slowed down.
 func TestGuardOff(t *testing.T) {
-	n := start(t, Options{PeerRate: PeerRateOff})
-	w := dial(t, n)
-	w.send(topicA, garbage(2*maxInvalid)...)
-	w.send(topicA, encode(t, sample(0, 8)))
-	n.deliveries.wait(t, "valid messages", 1)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages = defaultPeerRate / 2 // twice the burst that the default rate allows
+		n := start(t, Options{PeerRate: PeerRateOff})
+		w := dial(t, n)
+		w.send(topicA, garbage(2*maxInvalid)...)
+		time.Sleep(time.Second) // a ban would be in force by now
+		began := time.Now()
+		w.send(topicA, samples(t, 0, messages, 8)...)
+		n.deliveries.wait(t, "valid messages", messages)
+		if took := time.Since(began); took > 0 {
+			t.Errorf("%d messages took %v, want no wait", messages, took)
+		}
+	})
 }

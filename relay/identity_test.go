@@ -309,8 +309,8 @@ func TestPublishTwice(t *testing.T) {
 	}
 }
 
-// The hash of a published message is never counted at a stage's call site, even if the stage asks for the hash before
-// Publish has returned.
+// On PathZerocopy, the hash of a published message is not counted at a stage's call site, even if the stage asks for
+// it before Publish has returned.
 func TestPublisherIsCharged(t *testing.T) {
 	counts := counters.New()
 	n := start(t, Options{Counts: counts, Path: PathZerocopy, AllowNoPeers: true, Stages: []Stage{askHash}})

@@ -99,7 +99,7 @@ func TestOriginalsBound(t *testing.T) {
 	}
 }
 
-// A message stays cached for at least one rotationInterval, and an idle cache is empty after two.
+// A cache that is not full keeps a message for at least one rotationInterval. An idle cache is empty after two.
 func TestOriginalsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, data := newOriginals(), []byte("message")

@@ -73,7 +73,7 @@ func TestOverloadKeepsThroughput(t *testing.T) {
 	}
 }
 
-// A lagging application slows Publish to a quarter of PeerRate, but no further.
+// If the application consumes at a quarter of PeerRate, an overloaded Publish keeps that rate instead of stalling.
 func TestOverloadWithLaggingApplication(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const lagging = overloadRate / maxSlowdown
@@ -91,7 +91,7 @@ func TestOverloadWithLaggingApplication(t *testing.T) {
 	})
 }
 
-// Whatever Publish waits for, it returns before its message is too old for an archive.
+// Whether Publish waits for PeerRate or for a stage, it returns before its message is too old for an archive.
 func TestAdmissionHasOneDeadline(t *testing.T) {
 	slowStage := func(ctx context.Context, _ *message.Envelope) error { return pause(ctx, time.Second/overloadRate, nil) }
 	for name, o := range map[string]Options{

@@ -14,7 +14,7 @@ import (
 )
 
 // PublishBytes sends its bytes unchanged, even if their fields are in an order that this module's encoder never writes.
-// Each call decodes and hashes them at most once.
+// At sitePublish, each call decodes and hashes them at most once.
 func TestPublishBytes(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
