@@ -25,7 +25,7 @@ func TestDiffOfLargeFiles(t *testing.T) {
 	}
 	diff := exec.CommandContext(t.Context(), "msgpath", "diff", file, file)
 	out, err := diff.Output()
-	if want := "SAME: all 5000 counts of decodes; time was not judged"; err != nil || !bytes.HasPrefix(out, []byte(want)) {
+	if want := "SAME: all 5000 counts of decodes\nNote: times were not compared"; err != nil || !bytes.HasPrefix(out, []byte(want)) {
 		t.Fatalf("got %.80q, %v; want %q", out, err, want)
 	}
 	if peak := diff.ProcessState.SysUsage().(*syscall.Rusage).Maxrss * 1024; peak > 400e6 {

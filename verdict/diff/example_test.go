@@ -25,9 +25,9 @@ func Example() {
 	fmt.Println("exit code", result.Exit)
 	// Output:
 	// WORSE: the code decodes every message once more, in Relay
-	// Note: time was not judged (needs 5 runs a side), so a slowdown would pass; use msgpath check --times
+	// Note: times were not compared (needs 5 runs a side); use msgpath check --times
 	//
-	// Relay, per message  before  after
-	//   decodes                2      3
+	// per message           before  after
+	// Relay        decodes       2      3
 	// exit code 1
 }

@@ -41,7 +41,7 @@ func TestExactTotals(t *testing.T) {
 
 	const (
 		atLine = "BETTER: relay/dispatch.go:29 hashes every message once less, on envelope (macro A)\n"
-		hashes = "macro envelope, per message before after hashes 3 2"
+		hashes = "per message before after macro envelope hashes 3 2"
 	)
 	for name, tt := range map[string]struct {
 		before, after    verdict.Record
@@ -52,11 +52,11 @@ func TestExactTotals(t *testing.T) {
 		"a site with two lines": {lock, twoLines, "BETTER: relay.envelope hashes", hashes},
 		"two locks":             {lock, stored(t, verdict.WriteLock, saving()), "BETTER: relay.envelope hashes", hashes},
 		"CSV":                   {stored(t, verdict.WriteCSV, bench(t)), stored(t, verdict.WriteCSV, saving()), "BETTER: the code hashes", hashes},
-		"a few bytes":           {lock, larger, "WORSE", "micro zerocopy, per message before after hashed 65000 B 65012 B"},
+		"a few bytes":           {lock, larger, "WORSE", "per message before after micro zerocopy hashed 65000 B 65012 B"},
 		"a counter is gone":     {bench(t), uncounted, "WORSE", ""},
 		"one run of two": {
 			parse(t, goBench("1 decodes/op", "1 decodes/op")), parse(t, goBench("1 decodes/op", "2 decodes/op")),
-			"WORSE", "Relay, per message before after decodes 1 2",
+			"WORSE", "per message before after Relay decodes 1 2",
 		},
 	} {
 		text := written(t, "txt", Compare(tt.before, tt.after, Options{}))
@@ -71,7 +71,7 @@ func TestTextSaysOnceThatTimeWasNotJudged(t *testing.T) {
 	before := parse(t, goBench("1 decodes/op 90 ns/op"))
 	for _, after := range []string{"1 decodes/op 99 ns/op", "2 decodes/op 99 ns/op"} {
 		r := Compare(before, parse(t, goBench(after)), Options{})
-		if text := written(t, "txt", r); strings.Count(text, "not judged") != 1 || !strings.Contains(text, "needs 5 runs") {
+		if text := written(t, "txt", r); strings.Count(text, "not compared") != 1 || !strings.Contains(text, "needs 5 runs") {
 			t.Errorf("%s:\n%s", after, text)
 		}
 		if text := written(t, "md", r); !strings.Contains(text, "| 99.0 ns |") {
@@ -87,7 +87,7 @@ func TestTotalsOfAMoveThatFails(t *testing.T) {
 		"to another node":            {"A,handler,100,1600", "B,store,100,1600", ""},
 	} {
 		text := written(t, "txt", Compare(hashesAt(t, tt.before), hashesAt(t, tt.after), Options{}))
-		_, rows, _ := strings.Cut(strings.Join(strings.Fields(text), " "), "before after ")
+		_, rows, _ := strings.Cut(strings.Join(strings.Fields(text), " "), "before after ingest ")
 		if rows != tt.want {
 			t.Errorf("%s: want the totals %q, got\n%s", name, tt.want, text)
 		}
