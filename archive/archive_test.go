@@ -275,7 +275,7 @@ func TestPassesTheReceivedBytes(t *testing.T) {
 }
 
 // requireCounts fails unless counts equals want, all counted at one call site in package archive. The site's exact
-// name is left for msgpath.lock to check.
+// name is left for msgpath.lock to check. In a build without counters, requireCounts does nothing.
 func requireCounts(t *testing.T, counts counters.Set, want counters.Counts) {
 	t.Helper()
 	if !counters.Enabled {

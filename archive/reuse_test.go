@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// padded returns a message with every field, and an unknown field of size bytes.
+// paddedMessage returns a message with every field, and an unknown field of size bytes.
 func paddedMessage(size int) *pb.WakuMessage {
 	m := &pb.WakuMessage{
 		Payload: []byte("payload"), ContentTopic: "topic", Meta: []byte("meta"), RateLimitProof: []byte("proof"),

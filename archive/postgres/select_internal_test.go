@@ -33,7 +33,7 @@ func openFilled(t *testing.T, n int) *Database {
 	return d
 }
 
-// Each selection uses an index. Without Data, it reads only the index.
+// These selections must use an index. Listing keys or sizes must read only the index.
 func TestPlans(t *testing.T) {
 	d := openFilled(t, 5000)
 	key := &message.Key{Timestamp: 2500}
