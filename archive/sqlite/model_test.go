@@ -24,6 +24,8 @@ type model struct {
 	d    *Database
 	rows []archive.Row // in the order of their keys
 	gone []archive.Row // deleted, to be inserted again
+
+	keptPartition int64 // the newest at the last Delete; even if empty, it stays until the next Delete
 }
 
 // After any sequence of inserts, deletes, checkpoints, restarts and kills, the database has the model's rows, and empty
@@ -99,6 +101,7 @@ func (m *model) delete(t *rapid.T) {
 	}
 	m.gone = append(without(m.gone, rows), rows...)
 	m.rows = without(m.rows, rows)
+	must(m.T, m.d.reader.QueryRow("SELECT max(number) FROM partitions").Scan(&m.keptPartition))
 	m.requireDropped()
 }
 
@@ -133,7 +136,7 @@ func (m *model) kill(t *rapid.T) {
 	}
 }
 
-// requireDropped fails if an empty segment or partition is kept, other than the newest of each.
+// requireDropped fails if an empty segment or partition is kept, other than the newest of each and keptPartition.
 func (m *model) requireDropped() {
 	if m.file == 0 {
 		return
@@ -142,7 +145,7 @@ func (m *model) requireDropped() {
 	empty, err := queryInts(m.Context(), m.d.reader, `SELECT number FROM segments s WHERE number > 0
 		AND NOT EXISTS (SELECT 1 FROM messages WHERE segment = s.number) AND number < (SELECT max(number) FROM segments)
 		UNION SELECT number FROM partitions e WHERE NOT EXISTS (SELECT 1 FROM messages WHERE partition = e.number)
-		AND number < (SELECT max(number) FROM partitions)`)
+		AND number < (SELECT max(number) FROM partitions) AND number != ?`, m.keptPartition)
 	if err != nil || len(empty) > 0 || !slices.Equal(known, files) {
 		m.Fatalf("segments %v, files %v, empty %v, %v", known, files, empty, err)
 	}
