@@ -198,7 +198,7 @@ func TestBackupLeavesNoHalfCopy(t *testing.T) {
 	}
 }
 
-// With Options.ReadOnly, an archive that no node uses can be verified, refuses inserts, and stays unchanged.
+// Neither Backup nor verifying with Options.ReadOnly changes an archive that no node uses. ReadOnly refuses inserts.
 func TestReadOnly(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "archive.db")
@@ -228,6 +228,7 @@ func TestReadOnly(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Error(err)
 	}
+	requireRows(t, backupOf(t, name), rows)
 	if after, err := os.ReadFile(name); err != nil || !slices.Equal(before, after) {
 		t.Errorf("the file has changed; %v", err)
 	}

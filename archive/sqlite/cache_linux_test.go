@@ -60,7 +60,7 @@ func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
 	}
 	reader := beginReader(t, d) // keeps Open from restarting the WAL and rewriting its start
 	defer func() { _ = reader.Rollback() }()
-	for i := range 2 { // Open reads only pages of the second batch, far from the log's start
+	for i := range 2 { // of the WAL, Open reads pages of the second batch, far from the start
 		var rows []archive.Row
 		for j := range 1000 {
 			rows = append(rows, archivetest.Numbered(uint64(1000*i+j), int64(1000*i+j), 3000))

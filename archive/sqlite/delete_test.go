@@ -331,7 +331,7 @@ func TestRowsDeletedUnderAReader(t *testing.T) {
 	}
 }
 
-// Select retries if a row is deleted while it reads. It must return Limit rows even if that happens on every attempt.
+// Select retries if a row is deleted while it reads. It must return Limit rows even after maxSelectAttempts.
 func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 	for _, name := range []string{Memory, "file"} {
 		for _, descending := range []bool{false, true} {
@@ -349,7 +349,7 @@ func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 			reads, next := 0, 1
 			realStore := d.payloads
 			d.payloads = hookedStore{realStore, func(segments.Place) {
-				if reads++; reads%2 == 1 { // each attempt loses its last row
+				if reads++; reads%2 == 1 { // each attempt but the final one loses its last row
 					mustDelete(t, d, order[next:next+1])
 					next++
 				}

@@ -136,8 +136,8 @@ func TestCancelledInsertWritesNothing(t *testing.T) {
 	}
 }
 
-// Checkpoint fails if a reader keeps it from moving the whole WAL into the file. A background (PASSIVE) checkpoint
-// moves what it can, and succeeds.
+// Checkpoint fails if a reader other than its handle's queries keeps it from moving the whole WAL into the file. A
+// background (PASSIVE) checkpoint moves what it can, and succeeds.
 func TestCheckpointOfALogInUse(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1, pragmas: []string{"busy_timeout(1)"}}, name)

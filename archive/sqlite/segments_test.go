@@ -400,6 +400,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 		t.Errorf("synchronised to %+v, %v", p, err)
 	}
 	mustInsert(t, d, rows[2:])
+	requireHolds(t, d, rows)
 }
 
 // If too many bytes are written during a checkpoint, inserts wait until it ends or their context does.

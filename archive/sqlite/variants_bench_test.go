@@ -50,8 +50,8 @@ func BenchmarkFileVariants(b *testing.B) {
 	}
 }
 
-// A workload is the number of messages per batch, and their size in bytes. Size 0 is a mix: 25 % of 10
-// kB, 50 % of 50 kB and 25 % of 150 kB.
+// A workload is the number of messages per batch, and their size in bytes. Size 0 is the mix of the project's
+// benchmark: 25 % of 10 kB, 50 % of 50 kB and 25 % of 150 kB.
 type workload struct{ batch, size int }
 
 func (w workload) String() string {
