@@ -19,8 +19,8 @@ func TestEveryFormatInEveryEncoding(t *testing.T) {
 		"schema2.json", "schema3.json", "bench.csv", "bench.txt", "foreign.txt", "light.lock", "relay.trace",
 		"../../docs/benchmarks/inbox-sqlite.json",
 	} {
-		want := read(t, name)
-		windows := []byte("\ufeff" + respell(string(must(os.ReadFile("testdata/"+name))), "\n", " \r\n"))
+		want := readTestdata(t, name)
+		windows := []byte("\ufeff" + replace(string(must(os.ReadFile("testdata/"+name))), "\n", " \r\n"))
 		for _, data := range [][]byte{windows, must(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().Bytes(windows))} {
 			if got, err := Read(data); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("%s beginning %q: another record, or %v", name, data[:3], err)
@@ -30,7 +30,7 @@ func TestEveryFormatInEveryEncoding(t *testing.T) {
 }
 
 func TestFirstLogLineDoesNotDecideTheFormat(t *testing.T) {
-	want, text := read(t, "foreign.txt"), string(must(os.ReadFile("testdata/foreign.txt")))
+	want, text := readTestdata(t, "foreign.txt"), string(must(os.ReadFile("testdata/foreign.txt")))
 	for _, first := range []string{"# example.org/relay", `{"kind":"dial"}`, "##[group]Run go test", "[INFO] ready", sheetHeader} {
 		if got, err := Read([]byte(first + "\n" + text)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", first, got, err)
@@ -38,9 +38,10 @@ func TestFirstLogLineDoesNotDecideTheFormat(t *testing.T) {
 	}
 }
 
-// Bytes are compared only between equal workloads, so schema 2 must spell them as bench does.
+// Bytes are compared only between equal workloads, so the reader of schema 2 must build the same
+// workload string as package bench does.
 func TestWorkloadOfSchema2(t *testing.T) {
-	r := must(Read([]byte(respell(string(must(os.ReadFile("testdata/schema2.json"))), `"messages": 100`, `"messages": 10`))))
+	r := must(Read([]byte(replace(string(must(os.ReadFile("testdata/schema2.json"))), `"messages": 100`, `"messages": 10`))))
 	if got := r.Settings["workload"]; got != "seed 42, profile 10/50/150kB@25/50/25, 10 messages, hash blake3, archive sqlite::memory:" {
 		t.Errorf("got %q", got)
 	}
@@ -64,7 +65,7 @@ func BenchmarkFormats(b *testing.B) {
 			r := must(Read(text.Bytes()))
 			b.Run(fmt.Sprintf("%s/rows=%d", name, rows), func(b *testing.B) {
 				for b.Loop() {
-					must(Read([]byte(written(b, write, r))))
+					must(Read([]byte(render(b, write, r))))
 				}
 				b.ReportMetric(float64(b.Elapsed())/float64(b.N*rows), "ns/row")
 			})

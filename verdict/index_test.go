@@ -13,7 +13,7 @@ func TestIndexAgreesWithScan(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Facts[0].Site = "-" // a total among sites
+		r.Facts[0].Site = "-" // "-" marks a total, here mixed with counts by call site
 		x := r.Index()
 		for _, f := range r.Facts {
 			for _, metric := range append(verdict.ExactMetrics(), verdict.Rate, verdict.Unexplained, "latency p99") {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// ratioRecord has a slow and a fast series of n runs on a machine that becomes slower.
+// ratioRecord returns a slow and a fast series of n runs each, from a machine that gets slower with every run.
 func ratioRecord(n int) Record {
 	var r Record
 	for number := 1; number <= n; number++ {
@@ -57,7 +57,8 @@ func TestJudgeRatios(t *testing.T) {
 	}
 }
 
-// A run without a partner does not count, and an unusable one makes the exit code say so.
+// A ratio divides runs that have the same number. An invalid run removes its pair, and makes the exit
+// code ExitUnusable.
 func TestRatiosAreOfEachRun(t *testing.T) {
 	r := ratioRecord(8)
 	r.Runs[0].Unusable = "lost a message"

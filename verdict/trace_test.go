@@ -10,16 +10,16 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
-// TestLedger shows traces as people see them. relay.trace is synthetic and has each kind
-// of finding. macro.trace is what "msgpath bench macro --path baseline --hash waku-sha256"
-// wrote after "msgpath trace go build", without the modules that it names.
+// TestLedger compares the text reports of traces with golden files. relay.trace is synthetic and has each kind of
+// finding. macro.trace is what "msgpath bench macro --path baseline --hash waku-sha256" wrote after "msgpath trace go
+// build", with its list of modules shortened.
 func TestLedger(t *testing.T) {
 	ledger := func(all bool, names ...string) []byte {
 		var traces []Record
 		for _, name := range names {
-			traces = append(traces, read(t, name+".trace"))
+			traces = append(traces, readTestdata(t, name+".trace"))
 		}
-		return []byte(written(t, func(w io.Writer, _ Record) error { return WriteLedger(w, names, traces, all) }, Record{}))
+		return []byte(render(t, func(w io.Writer, _ Record) error { return WriteLedger(w, names, traces, all) }, Record{}))
 	}
 	golden.Equal(t, "testdata/relay-ledger.txt", ledger(false, "relay"))
 	golden.Equal(t, "testdata/relay-chains.txt", ledger(true, "relay"))
@@ -27,13 +27,14 @@ func TestLedger(t *testing.T) {
 	golden.Equal(t, "testdata/two-ledger.txt", ledger(false, "relay", "macro"))
 }
 
-// traceOf returns a trace with some call sites and buffers.
+// traceOf returns a trace of format 1 with the given lines between its header and its last line.
 func traceOf(lines ...string) []byte {
 	head := []string{"msgpath trace 1", "program\trelay", "build\tpath\texample.org/relay", "build\tmod\texample.org/relay\t(devel)\t", "min\t1000"}
 	return []byte(strings.Join(slices.Concat(head, lines, []string{"lost\t0", ""}), "\n"))
 }
 
-// tracedSite returns a call site of 1 kB events, on a line that main.go calls from the line outer.
+// tracedSite returns a trace's "site" line for count events of 1 kB. They occur at main.go:line, called
+// from main.go:outer.
 func tracedSite(id, event, count, line, outer string) string {
 	return strings.Join([]string{
 		"site", id, event, count, count + "000", count, "x.Do /mod/x/x.go:1",
@@ -41,13 +42,14 @@ func tracedSite(id, event, count, line, outer string) string {
 	}, "\t")
 }
 
-// TestTracedMessages: a program that comes to its work on two ways works on one kind of message, and
-// messages of which the recorder told only a sample apart are counted all.
+// The program reaches the same work from two callers, whose messages must add up in one run. The recorder tracked only
+// a sample of the buffers, but all messages must be counted.
 func TestTracedMessages(t *testing.T) {
 	r, err := Read(traceOf(
 		tracedSite("1", "decode x", "200", "7", "20"), tracedSite("2", "hash x", "200", "8", "20"), tracedSite("3", "copy x", "200", "9", "20"),
 		tracedSite("4", "decode x", "300000", "7", "30"), tracedSite("5", "hash x", "300000", "8", "30"), tracedSite("6", "copy x", "300000", "9", "30"),
-		"buffers\t200\t200000\t1:1\t2:1", "buffers\t288832\t288832000\t4:1\t5:1", // and another form of them:
+		"buffers\t200\t200000\t1:1\t2:1", "buffers\t288832\t288832000\t4:1\t5:1", // the messages
+		// The same messages in another form, of half the size:
 		"buffers\t200\t100000\t3:1", "buffers\t304000\t152000000\t6:1",
 		"again\t4\t5\t288832\t288832000\t288832",
 	))
@@ -67,8 +69,9 @@ func TestTracedMessages(t *testing.T) {
 	}
 }
 
-// TestTracedForms: a frame and the message in it come to the same lines, and are one message. A buffer with
-// many events, which the sample of many buffers has left out, makes no more messages.
+// Format 1 infers the number of messages from buffers. A frame and the message inside it reach the same
+// source lines, and must count as one message. A buffer that has many events but was not sampled (the
+// heartbeat) must not add messages.
 func TestTracedForms(t *testing.T) {
 	for name, c := range map[string]struct {
 		lines    []string

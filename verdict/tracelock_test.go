@@ -29,13 +29,13 @@ func traceLock(scenario, unit string) string {
 func TestLocksOfAllUnitsAreJoined(t *testing.T) {
 	a, b, c := traceLock("a", UnitIteration), traceLock("b", UnitCall), traceLock("c", UnitEstimate)
 	if r := readTexts(t, a, b, c); len(r.Runs) != 3 || len(r.Facts) != 3 {
-		t.Errorf("want three runs with a fact each:\n%s", written(t, WriteLock, r))
+		t.Errorf("want three runs with a fact each:\n%s", render(t, WriteLock, r))
 	}
 }
 
 func TestOnlyASingleIdleTestBinaryIsLeftOut(t *testing.T) {
 	json := func(program string, runs ...Run) string {
-		return written(t, WriteJSON, Record{Kind: Kind, SchemaVersion: SchemaVersion, Settings: map[string]string{"program": program}, Runs: runs})
+		return render(t, WriteJSON, Record{Kind: Kind, SchemaVersion: SchemaVersion, Settings: map[string]string{"program": program}, Runs: runs})
 	}
 	run := func(scenario, unit string, messages int) Run {
 		return Run{Series: Series{scenario, Messages}, Number: 1, Traced: true, Unit: unit, Messages: messages}
