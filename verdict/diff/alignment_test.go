@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
+// Each character stands for one line of a file.
 func TestCommonLines(t *testing.T) {
-	for _, test := range [][3]string{ // a character for each line; the second text with its new lines in capitals
+	for _, test := range [][3]string{ // before, after, and after with its new lines in capitals
 		{"abc", "axbc", "aXbc"},
 		{"ab", "aab", "aAb"},
 		{"xaby", "zabaw", "ZabAW"},

@@ -36,9 +36,9 @@ func TestBytesAndVanishedMetrics(t *testing.T) {
 }
 
 func TestPublishedRowsMeetBaseline(t *testing.T) {
-	published := file(t, "testdata/logos-step1.csv")
+	published := readFile(t, "testdata/logos-step1.csv")
 	for _, name := range []string{"schema2.json", "schema2.lock", "bench.csv", "bench.txt"} {
-		ours := file(t, "../testdata/"+name)
+		ours := readFile(t, "../testdata/"+name)
 		baseline := ours.Only(func(s verdict.Series, _ int) bool { return s.Path == "baseline" })
 		for _, r := range []Result{Compare(published, ours, Options{}), Compare(baseline, published, Options{})} {
 			if r.Verdict != "SAME" || r.Equal != 4 || !strings.Contains(r.Notes[0], "rows without a path") {
@@ -46,17 +46,18 @@ func TestPublishedRowsMeetBaseline(t *testing.T) {
 			}
 		}
 	}
-	larger := edit(bench(t), "macro baseline", func(f *verdict.Fact) { f.Bytes *= 1.002 })
+	larger := editFacts(benchData(t), "macro baseline", func(f *verdict.Fact) { f.Bytes *= 1.002 })
 	if r := Compare(published, larger, Options{}); r.Verdict != "WORSE" {
 		t.Errorf("0.2 %% more bytes: %v", r.headlineAndNotes())
 	}
 }
 
+// A metric that vanishes fails the comparison, except for the time of the A/A control (the twin).
 func TestOnlyTheTwinMayVanish(t *testing.T) {
 	for metric, want := range map[string]int{"A/A-time/msg": verdict.ExitOK, verdict.TwinTime: verdict.ExitOK, verdict.Missed: verdict.ExitFailed} {
-		before := bench(t)
+		before := benchData(t)
 		before.Samples = append(before.Samples, verdict.Sample{Series: before.Runs[0].Series, Run: 1, Metric: metric, Value: 1})
-		if r := Compare(before, bench(t), Options{}); r.Exit != want {
+		if r := Compare(before, benchData(t), Options{}); r.Exit != want {
 			t.Errorf("%s: %v, want exit code %d", metric, r.headlineAndNotes(), want)
 		}
 	}

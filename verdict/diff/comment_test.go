@@ -8,14 +8,14 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// manyBenchmarks returns twenty runs of 600 benchmarks. The last one takes so many nanoseconds.
-func manyBenchmarks(t *testing.T, last int) verdict.Record {
+// manyBenchmarks returns twenty runs of 600 benchmarks. The last takes about lastNanos per op, the others 1000 ns.
+func manyBenchmarks(t *testing.T, lastNanos int) verdict.Record {
 	t.Helper()
 	var lines strings.Builder
 	for i := range 600 {
 		nanoseconds := 1000
 		if i == 599 {
-			nanoseconds = last
+			nanoseconds = lastNanos
 		}
 		for run := range 20 {
 			fmt.Fprintf(&lines, "BenchmarkDecodeEnvelope/size=%d-4 100 %d ns/op 640 B/op 3 allocs/op\n", i, nanoseconds+run)

@@ -8,10 +8,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// drifting returns 24 interleaved pairs of seven series. The machine drifts by 25 % between
-// pairs and by 3 % within one, and one pair of the first series is badly disturbed.
-func drifting(random *rand.Rand, slower float64) (before, after verdict.Record) {
-	before, after = sessions(times(), 24, 0.02, random, map[string]float64{"macro path0": slower})
+// driftingPairs returns 24 interleaved pairs of runs of seven series. The machine drifts by 25 % between pairs and by
+// 3 % within one. The first series slows down by the factor slower, and has one outlier.
+func driftingPairs(random *rand.Rand, slower float64) (before, after verdict.Record) {
+	before, after = noisyRuns(cpuTimes(), 24, 0.02, random, map[string]float64{"macro path0": slower})
 	for i := range before.Samples {
 		drift := math.Exp(0.25 * random.NormFloat64())
 		before.Samples[i].Value *= drift
@@ -27,7 +27,7 @@ func TestPairsDecideFivePercent(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	paired, unpaired, alarms := 0, 0, 0
 	for range trials {
-		before, after := drifting(random, 1.05)
+		before, after := driftingPairs(random, 1.05)
 		for i, x := range Compare(before, after, Options{}).Times {
 			if i == 0 && x.Answer == Slower && math.Abs(x.Ratio-1.05) < 0.025 {
 				paired++
@@ -45,8 +45,8 @@ func TestPairsDecideFivePercent(t *testing.T) {
 	}
 }
 
-// Nine pairs are not trimmed. These log ratios have a mean of 1.2444 and a standard deviation of
-// 0.6598, so t is 5.659 with 8 degrees of freedom.
+// With only nine pairs, no outliers are trimmed, so the result must equal Student's t-test. These log ratios have a
+// mean of 1.2444 and a standard deviation of 0.6598, so t is 5.659 with 8 degrees of freedom.
 func TestPairedTestIsStudentsWithoutTrimming(t *testing.T) {
 	var values runValues
 	for _, d := range []float64{1.2, 2.4, 1.3, 1.3, 0, 1, 1.8, 0.8, 1.4} {
@@ -59,14 +59,14 @@ func TestPairedTestIsStudentsWithoutTrimming(t *testing.T) {
 }
 
 func TestRecordPairedWithItself(t *testing.T) {
-	r, _ := drifting(rand.New(rand.NewPCG(1, 1)), 1)
+	r, _ := driftingPairs(rand.New(rand.NewPCG(1, 1)), 1)
 	if got := Compare(r, r, Options{}).Times[0]; got.Answer != NoChange || got.P != 1 {
 		t.Errorf("got %+v", got)
 	}
 }
 
 func TestTimingMethodsAreNotCompared(t *testing.T) {
-	before, after := drifting(rand.New(rand.NewPCG(1, 1)), 2)
+	before, after := driftingPairs(rand.New(rand.NewPCG(1, 1)), 2)
 	after.Settings = map[string]string{verdict.Timing: "consecutive slices"}
 	if got := Compare(before, after, Options{}).Times[0]; got.Answer != NotJudged || got.Reason != "timing method differs" {
 		t.Errorf("got %+v", got)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestReview(t *testing.T) {
-	// copies returns a lock in which the benchmarks A, B and so on copy each message so many times.
+	// copies returns a lock in which benchmark A copies each message counts[0] times, B counts[1] times, and so on.
 	copies := func(counts ...int) verdict.Record {
 		if len(counts) == 0 {
 			return verdict.Record{}
@@ -25,11 +25,11 @@ func TestReview(t *testing.T) {
 		}
 		return r
 	}
-	blind, invalid, otherSettings := copies(2), copies(2, 1), copies(2)
-	blind.Runs[0].Counted, blind.Facts = []string{"decode"}, nil
+	uncounted, invalid, otherSettings := copies(2), copies(2, 1), copies(2)
+	uncounted.Runs[0].Counted, uncounted.Facts = []string{"decode"}, nil
 	invalid.Runs[1].Unusable = "the benchmark failed"
 	otherSettings.Settings[verdict.SettingMinBytes] = "1 B"
-	decoding := func(counts int) verdict.Record { // and copying
+	withDecode := func(counts int) verdict.Record {
 		r := copies(counts)
 		decode := r.Facts[0]
 		decode.Event, decode.Count, decode.Steady, decode.Bytes = "decode", 1, 1, 1000
@@ -48,9 +48,9 @@ func TestReview(t *testing.T) {
 		{"an accepted rise", copies(1), copies(2), copies(2), 0, "COSTLIER"},
 		{"less is accepted", copies(1), copies(3), copies(2), 1, "WORSE"},
 		{"more is accepted", copies(1), copies(2), copies(3), 1, "WORSE"},
-		{"another count exceeds the acceptance", decoding(1), decoding(2), copies(2), 1, "WORSE"},
+		{"another count exceeds the acceptance", withDecode(1), withDecode(2), copies(2), 1, "WORSE"},
 		{"accepted in one of two benchmarks", copies(1, 1), copies(2, 2), copies(2), 1, "WORSE"},
-		{"the acceptance does not count the event", copies(1), copies(2), blind, 1, "WORSE"},
+		{"the acceptance does not count the event", copies(1), copies(2), uncounted, 1, "WORSE"},
 		{"the acceptance has other settings", copies(1), copies(2), otherSettings, 1, "WORSE"},
 		{"beside a vanished benchmark", copies(1, 1), copies(2), copies(2), 1, "WORSE"},
 		{"beside an invalid run", copies(1, 1), invalid, copies(2), 3, "UNUSABLE"},

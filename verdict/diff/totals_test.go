@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// stored returns r as it is read back from a file.
-func stored(t *testing.T, write func(io.Writer, verdict.Record) error, r verdict.Record) verdict.Record {
+// reread writes r with write, and returns the record that is read back.
+func reread(t *testing.T, write func(io.Writer, verdict.Record) error, r verdict.Record) verdict.Record {
 	t.Helper()
 	var text bytes.Buffer
 	if err := write(&text, r); err != nil {
@@ -24,7 +24,7 @@ func stored(t *testing.T, write func(io.Writer, verdict.Record) error, r verdict
 func TestExactTotals(t *testing.T) {
 	saving := func() verdict.Record {
 		skipped := verdict.Place{Series: verdict.Series{Scenario: "macro", Path: "envelope"}, Node: "A", Site: "relay.envelope", Event: "hash"}
-		r := bench(t)
+		r := benchData(t)
 		r.Facts = slices.DeleteFunc(r.Facts, func(f verdict.Fact) bool { return f.Place == skipped })
 		r.Lines = slices.DeleteFunc(r.Lines, func(l verdict.Line) bool { return l.Place == skipped })
 		return r
@@ -36,8 +36,8 @@ func TestExactTotals(t *testing.T) {
 	uncounted := saving()
 	uncounted.Facts = slices.DeleteFunc(uncounted.Facts, func(f verdict.Fact) bool { return f.Site == "relay.publish" })
 	uncounted.Sites = lists.Except(uncounted.Sites, []string{"relay.publish"})
-	larger := edit(bench(t), "micro zerocopy node relay.envelope", func(f *verdict.Fact) { f.Bytes += 12 })
-	lock := stored(t, verdict.WriteLock, bench(t))
+	larger := editFacts(benchData(t), "micro zerocopy node relay.envelope", func(f *verdict.Fact) { f.Bytes += 12 })
+	lock := reread(t, verdict.WriteLock, benchData(t))
 
 	const (
 		atLine = "BETTER: relay/dispatch.go:29 hashes every message once less, on envelope (macro A)\n"
@@ -47,19 +47,19 @@ func TestExactTotals(t *testing.T) {
 		before, after    verdict.Record
 		headline, tables string
 	}{
-		"JSON":                  {bench(t), saving(), atLine, hashes},
+		"JSON":                  {benchData(t), saving(), atLine, hashes},
 		"a lock and a run":      {lock, saving(), atLine, hashes},
 		"a site with two lines": {lock, twoLines, "BETTER: relay.envelope hashes", hashes},
-		"two locks":             {lock, stored(t, verdict.WriteLock, saving()), "BETTER: relay.envelope hashes", hashes},
-		"CSV":                   {stored(t, verdict.WriteCSV, bench(t)), stored(t, verdict.WriteCSV, saving()), "BETTER: the code hashes", hashes},
+		"two locks":             {lock, reread(t, verdict.WriteLock, saving()), "BETTER: relay.envelope hashes", hashes},
+		"CSV":                   {reread(t, verdict.WriteCSV, benchData(t)), reread(t, verdict.WriteCSV, saving()), "BETTER: the code hashes", hashes},
 		"a few bytes":           {lock, larger, "WORSE", "per message before after micro zerocopy hashed 65000 B 65012 B"},
-		"a counter is gone":     {bench(t), uncounted, "WORSE", ""},
+		"a counter is gone":     {benchData(t), uncounted, "WORSE", ""},
 		"one run of two": {
 			parse(t, goBench("1 decodes/op", "1 decodes/op")), parse(t, goBench("1 decodes/op", "2 decodes/op")),
 			"WORSE", "per message before after Relay decodes 1 2",
 		},
 	} {
-		text := written(t, "txt", Compare(tt.before, tt.after, Options{}))
+		text := render(t, "txt", Compare(tt.before, tt.after, Options{}))
 		_, tables, _ := strings.Cut(text, "\n\n")
 		if !strings.HasPrefix(text, tt.headline) || strings.Join(strings.Fields(tables), " ") != tt.tables {
 			t.Errorf("%s: want %q and %q, got\n%s", name, tt.headline, tt.tables, text)
@@ -71,10 +71,10 @@ func TestTextSaysOnceThatTimeWasNotJudged(t *testing.T) {
 	before := parse(t, goBench("1 decodes/op 90 ns/op"))
 	for _, after := range []string{"1 decodes/op 99 ns/op", "2 decodes/op 99 ns/op"} {
 		r := Compare(before, parse(t, goBench(after)), Options{})
-		if text := written(t, "txt", r); strings.Count(text, "not compared") != 1 || !strings.Contains(text, "needs 5 runs") {
+		if text := render(t, "txt", r); strings.Count(text, "not compared") != 1 || !strings.Contains(text, "needs 5 runs") {
 			t.Errorf("%s:\n%s", after, text)
 		}
-		if text := written(t, "md", r); !strings.Contains(text, "| 99.0 ns |") {
+		if text := render(t, "md", r); !strings.Contains(text, "| 99.0 ns |") {
 			t.Errorf("%s: the Markdown has no times:\n%s", after, text)
 		}
 	}
@@ -86,7 +86,7 @@ func TestTotalsOfAMoveThatFails(t *testing.T) {
 		"fewer events of more bytes": {"B,handler,200,1600", "B,store,100,400000", "hashes 2 1 hashed 16 B 4.00 kB"},
 		"to another node":            {"A,handler,100,1600", "B,store,100,1600", ""},
 	} {
-		text := written(t, "txt", Compare(hashesAt(t, tt.before), hashesAt(t, tt.after), Options{}))
+		text := render(t, "txt", Compare(hashesAt(t, tt.before), hashesAt(t, tt.after), Options{}))
 		_, rows, _ := strings.Cut(strings.Join(strings.Fields(text), " "), "before after ingest ")
 		if rows != tt.want {
 			t.Errorf("%s: want the totals %q, got\n%s", name, tt.want, text)

@@ -9,10 +9,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// trace returns the trace of a relay that ran for a number of messages. Its validator decodes
-// each, its handler decodes them so many times, and a third of them, more or less, is stored.
-// All decode by the same function. The program ended while it handled the last two messages.
-func trace(t *testing.T, messages, decodes, stored int) verdict.Record {
+// trace returns the trace of a relay that stores numStored of its messages. The validator decodes each message once,
+// and decodes says how often the handler does. Both call the same function. The program ended before the handler
+// decoded the last two messages.
+func trace(t *testing.T, messages, decodes, numStored int) verdict.Record {
 	t.Helper()
 	var text strings.Builder
 	text.WriteString("msgpath trace 1\nprogram\trelay\nbuild\tmod\texample.org/relay\t(devel)\nstart\t1766428000000000000\n")
@@ -22,7 +22,7 @@ func trace(t *testing.T, messages, decodes, stored int) verdict.Record {
 	}{
 		{"decode proto", "decode:5 validate:10", messages},
 		{"decode proto", "decode:5 handle:11", decodes * (messages - 2)},
-		{"encode proto", "store:12", stored},
+		{"encode proto", "store:12", numStored},
 	} {
 		fmt.Fprintf(&text, "site\t%d\t%s\t%d\t%d\t1000\tgoogle.golang.org/protobuf/proto.Do /mod/proto.go:55", i, site.event, site.count, 2000*site.count)
 		for _, caller := range strings.Fields(site.callers) {
@@ -36,7 +36,7 @@ func trace(t *testing.T, messages, decodes, stored int) verdict.Record {
 		handled = ""
 	}
 	fmt.Fprintf(&text, "buffers\t%d\t%d\t0:1%s\t2:1\nbuffers\t%d\t%d\t0:1%s\nbuffers\t2\t4000\t0:1\nlost\t0\n",
-		stored, 2000*stored, handled, messages-2-stored, 2000*(messages-2-stored), handled)
+		numStored, 2000*numStored, handled, messages-2-numStored, 2000*(messages-2-numStored), handled)
 	r, err := verdict.Read([]byte(text.String()))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &text)
@@ -44,8 +44,8 @@ func trace(t *testing.T, messages, decodes, stored int) verdict.Record {
 	return r
 }
 
-// TestTraces: traces of the same program agree, whatever the number of messages, and so do
-// their locks. One decode more for each message is always seen.
+// Traces of the same program, and their locks, must compare as equal whatever the number of messages.
+// One more decode per message must fail.
 func TestTraces(t *testing.T) {
 	lock := func(traces ...verdict.Record) verdict.Record {
 		var all verdict.Record

@@ -11,9 +11,10 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// unseenByBenchmem returns traced allocations, with untraced runs that have none.
+// unseenByBenchmem returns a record whose traces allocate at stacks, while its untraced -benchmem runs
+// allocate nothing.
 func unseenByBenchmem(stacks map[string]string) verdict.Record {
-	r := repeats("alloc", stacks)
+	r := traceRuns("alloc", stacks)
 	r.Samples = evidence.UntracedSamples(r.Runs[0].Series, make([]rule.Amount, rule.RunsPerSide))
 	return r
 }
@@ -48,7 +49,7 @@ func TestBenchmemLeavesAnAdvisoryRiseOnANewLine(t *testing.T) {
 }
 
 func TestBenchmemShowsTheSavingOfANewPool(t *testing.T) {
-	before := repeats("alloc", map[string]string{"get run": "11111"})
+	before := traceRuns("alloc", map[string]string{"get run": "11111"})
 	before.Samples = evidence.UntracedSamples(before.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 1, Bytes: 1024}}, rule.RunsPerSide))
 	after := unseenByBenchmem(map[string]string{"new run": "22222"})
 	if r := diff.Review(before, after, diff.Options{StrictAllocs: true}); r.Exit != 0 {
@@ -56,11 +57,12 @@ func TestBenchmemShowsTheSavingOfANewPool(t *testing.T) {
 	}
 }
 
-// A ring that the base has filled inside the timer becomes one allocation for each message.
+// The base fills a ring buffer during timed set-up, and the change allocates once per message instead. -benchmem shows
+// a saving, but the new allocation must still fail.
 func TestSavingInSetUpExcusesNoNewLine(t *testing.T) {
-	before := repeats("alloc", map[string]string{"get run": "00000"})
+	before := traceRuns("alloc", map[string]string{"get run": "00000"})
 	before.Samples = evidence.UntracedSamples(before.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 3, Bytes: 300}}, rule.RunsPerSide))
-	after := repeats("alloc", map[string]string{"new run": "11111"})
+	after := traceRuns("alloc", map[string]string{"new run": "11111"})
 	after.Samples = evidence.UntracedSamples(after.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 1, Bytes: 100}}, rule.RunsPerSide))
 	if r := diff.Review(before, after, diff.Options{StrictAllocs: true}); r.Verdict != "WORSE" {
 		t.Errorf("got %s", textOf(t, diff.WriteText, r))

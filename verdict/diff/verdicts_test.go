@@ -10,7 +10,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// TestWholeVerdicts keeps the text of verdicts on traces, so that their clauses are read together.
+// TestWholeVerdicts keeps complete verdicts on traces in a golden file, so that a reviewer sees how
+// their clauses read together.
 func TestWholeVerdicts(t *testing.T) {
 	handle := func(works ...work) verdict.Record { return benchmark("Handle", 4000, works...) }
 	untraced := func(r verdict.Record, what ...string) verdict.Record {
@@ -18,7 +19,7 @@ func TestWholeVerdicts(t *testing.T) {
 		r.Runs[0].Package = "example.org/relay"
 		return r
 	}
-	// pooled lets a sync.Pool call the function "box".
+	// pooled inserts sync.Pool.Get as the caller of "box", so that its allocations are pool misses.
 	pooled := func(r verdict.Record) verdict.Record {
 		for i, chain := range r.Chains {
 			if chain.Site == "relay.box" {
@@ -70,15 +71,15 @@ func TestWholeVerdicts(t *testing.T) {
 		"uncounted: one of two is silent":          {mixed, mixed},
 		"uncounted: better, without a decode":      {handle(hash, box), handle(hash)},
 		"uncounted: better, and silent":            {handle(box), handle()},
-		"uncounted: one decode of two is gone":     {twice("Handle", 4000), once("Handle", 4000)},
+		"uncounted: one decode of two is gone":     {twoParses("Handle", 4000), oneParse("Handle", 4000)},
 		"uncounted: the last decode is gone":       {handle(hash, decode), handle(hash)},
 		"untraced: the package of the named line":  {untraced(handle(hash), ownCodec), untraced(handle(hash, box), ownCodec)},
 		"untraced: a possible codec on both sides": {untraced(handle(decode), ownCodec, library), untraced(handle(decode), ownCodec, library)},
 		"untraced: a new possible codec":           {untraced(handle(decode)), untraced(handle(decode), library)},
 		"untraced: an event that does not fit":     {untraced(handle(decode), misfit), untraced(handle(decode), misfit)},
 		"untraced: events of the own package":      {ownEvents, ownEvents},
-		"work that varies":                         {repeats("copy", map[string]string{"log run": "223"}), repeats("copy", map[string]string{"log run": "323"})},
-		"larger messages":                          {once("Handle", 4000), once("Handle", 8000)},
+		"work that varies":                         {traceRuns("copy", map[string]string{"log run": "223"}), traceRuns("copy", map[string]string{"log run": "323"})},
+		"larger messages":                          {oneParse("Handle", 4000), oneParse("Handle", 8000)},
 	} {
 		options := diff.Options{StrictAllocs: true, Scope: &diff.Scope{Functions: []string{"deliver"}}}
 		r := diff.Join(diff.Review(tt.before, tt.after, options))

@@ -22,7 +22,7 @@ import (
 
 var writers = map[string]func(io.Writer, Result) error{"txt": WriteText, "md": WriteMarkdown, "csv": WriteCSV, "json": WriteJSON}
 
-func written(t *testing.T, format string, r Result) string {
+func render(t *testing.T, format string, r Result) string {
 	t.Helper()
 	var out bytes.Buffer
 	if err := writers[format](&out, r); err != nil {
@@ -31,21 +31,21 @@ func written(t *testing.T, format string, r Result) string {
 	return out.String()
 }
 
-// regression is a change as a reviewer meets one, measured in eight runs a side: one more
-// hash on two paths, which take 40 % longer, and one decode less on another.
+// regression returns the result for a typical change, with eight runs before and after. Two paths hash once more and
+// take 40 % longer, and a third decodes once less.
 func regression(t *testing.T) Result {
-	before, after := bench(t), bench(t)
+	before, after := benchData(t), benchData(t)
 	slower := make(map[string]float64)
 	for _, path := range []string{"envelope", "zerocopy"} {
 		for scenario, node := range map[string]string{"macro": "B", "micro": "node"} {
-			after = add(after, scenario, path, node, "archive.archive", "hash", "archive/archive.go:164")
+			after = addFact(after, scenario, path, node, "archive.archive", "hash", "archive/archive.go:164")
 			slower[scenario+" "+path] = 1.4
 		}
 	}
 	after.Facts = slices.DeleteFunc(after.Facts, func(f verdict.Fact) bool { return f.Path == "baseline" && f.Site == "relay.on_recv" })
-	for _, r := range []*verdict.Record{&before, &after} { // the same samples in the same order, whatever else the file has
+	for _, r := range []*verdict.Record{&before, &after} { // fix the samples, so that each gets the same noise
 		r.Samples = nil
-		measured := bench(t)
+		measured := benchData(t)
 		for _, run := range measured.Runs {
 			for _, metric := range []string{verdict.CPUTime, verdict.WallTime, verdict.Allocated, verdict.PeakHeap} {
 				r.Samples = append(r.Samples, verdict.Sample{Series: run.Series, Metric: metric, Run: 1, Value: measured.Sample(run, metric, 0)})
@@ -53,22 +53,22 @@ func regression(t *testing.T) Result {
 		}
 	}
 	random := rand.New(rand.NewPCG(5, 6))
-	before, _ = sessions(before, 8, 0.1, random, nil)
-	_, after = sessions(after, 8, 0.1, random, slower)
+	before, _ = noisyRuns(before, 8, 0.1, random, nil)
+	_, after = noisyRuns(after, 8, 0.1, random, slower)
 	return Compare(before, after, Options{})
 }
 
 func TestGolden(t *testing.T) {
-	lost := edit(bench(t), "macro zerocopy B relay.envelope", oneMore)
+	lost := editFacts(benchData(t), "macro zerocopy B relay.envelope", oneMore)
 	lost.Runs[0].Unusable = "1 of 100 messages was lost"
 	for name, r := range map[string]Result{
 		"regression": regression(t),
-		"lock":       Compare(file(t, "../testdata/light.lock"), edit(bench(t), "- envelope - relay.handler", oneMore), Options{}),
-		"same":       Compare(bench(t), bench(t), Options{}),
-		"unusable":   Compare(bench(t), lost, Options{}),
-		"logos":      Compare(file(t, "testdata/logos-step1.csv"), file(t, "testdata/logos-step3.csv"), Options{}),
+		"lock":       Compare(readFile(t, "../testdata/light.lock"), editFacts(benchData(t), "- envelope - relay.handler", oneMore), Options{}),
+		"same":       Compare(benchData(t), benchData(t), Options{}),
+		"unusable":   Compare(benchData(t), lost, Options{}),
+		"logos":      Compare(readFile(t, "testdata/logos-step1.csv"), readFile(t, "testdata/logos-step3.csv"), Options{}),
 	} {
-		text := written(t, "txt", r)
+		text := render(t, "txt", r)
 		golden.Equal(t, filepath.Join("testdata", name+".txt"), []byte(text))
 		for line := range strings.Lines(text) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 100 || strings.HasSuffix(line, " \n") {
@@ -76,15 +76,15 @@ func TestGolden(t *testing.T) {
 			}
 		}
 	}
-	golden.Equal(t, filepath.Join("testdata", "regression.md"), []byte(written(t, "md", regression(t))))
-	golden.Equal(t, filepath.Join("testdata", "regression.csv"), []byte(written(t, "csv", regression(t))))
+	golden.Equal(t, filepath.Join("testdata", "regression.md"), []byte(render(t, "md", regression(t))))
+	golden.Equal(t, filepath.Join("testdata", "regression.csv"), []byte(render(t, "csv", regression(t))))
 }
 
-// JSON holds everything that the other formats print.
+// A Result that is read back from JSON must print the same as the original in every format.
 func TestJSONReadsBack(t *testing.T) {
 	want := regression(t)
 	var got Result
-	in := json.NewDecoder(strings.NewReader(written(t, "json", want)))
+	in := json.NewDecoder(strings.NewReader(render(t, "json", want)))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&got); err != nil {
 		t.Fatal(err)
@@ -93,23 +93,23 @@ func TestJSONReadsBack(t *testing.T) {
 		t.Errorf("what was read back differs (-want +got):\n%s", diff)
 	}
 	for format := range writers {
-		if written(t, format, got) != written(t, format, want) {
+		if render(t, format, got) != render(t, format, want) {
 			t.Errorf("%s of what was read back differs", format)
 		}
 	}
 }
 
-// No name or reason of a file becomes markup, or breaks a line of a CSV.
+// Names and failure reasons come from input files. They must not become Markdown markup or split a CSV row.
 func TestForeignNames(t *testing.T) {
-	before, after := bench(t), bench(t)
+	before, after := benchData(t), benchData(t)
 	after.Runs[0].Unusable = "a|b <script>\n# c, \"d\""
 	r := Compare(before, after, Options{})
 	for _, bad := range []string{"<script>", "\n#"} {
-		if text := written(t, "md", r); strings.Contains(text, bad) {
+		if text := render(t, "md", r); strings.Contains(text, bad) {
 			t.Errorf("the Markdown has %q:\n%s", bad, text)
 		}
 	}
-	rows, err := csv.NewReader(strings.NewReader(written(t, "csv", r))).ReadAll()
+	rows, err := csv.NewReader(strings.NewReader(render(t, "csv", r))).ReadAll()
 	if err != nil || !strings.Contains(rows[1][8], after.Runs[0].Unusable) {
 		t.Errorf("CSV: %v, %q", err, rows)
 	}
@@ -123,7 +123,7 @@ func (brokenPipe) Write([]byte) (int, error) { return 0, errBroken }
 
 func TestWriteErrors(t *testing.T) {
 	for format, write := range writers {
-		if err := write(brokenPipe{}, Compare(bench(t), bench(t), Options{})); !errors.Is(err, errBroken) {
+		if err := write(brokenPipe{}, Compare(benchData(t), benchData(t), Options{})); !errors.Is(err, errBroken) {
 			t.Errorf("%s: %v, want %v", format, err, errBroken)
 		}
 	}
