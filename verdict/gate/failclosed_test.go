@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// In each case, one check stands between the run and a pass. Some budgets have a second limit that holds,
+// Each case would pass if one particular check in the gate were missing. Some budgets have a second limit that holds,
 // because a gate that examines nothing fails anyway.
 func TestWhatMustNotPass(t *testing.T) {
 	const (
@@ -19,7 +19,7 @@ func TestWhatMustNotPass(t *testing.T) {
 	)
 	read := func(text string) *verdict.Record { return new(mustRead(t, text)) }
 	edited := func(edit func(*verdict.Record)) *verdict.Record {
-		r := relayed()
+		r := relayRuns()
 		edit(&r)
 		return &r
 	}
@@ -102,7 +102,7 @@ func TestWhatMustNotPass(t *testing.T) {
 		},
 		"allocations are of another workload": {
 			budget: "limits: [{metric: allocated bytes/msg, change: 0%}]",
-			run:    new(relayed()),
+			run:    new(relayRuns()),
 			base:   edited(func(r *verdict.Record) { r.Settings["workload"] = "seed 1" }),
 			want:   verdict.ExitUnexamined,
 		},
@@ -131,12 +131,12 @@ func TestWhatMustNotPass(t *testing.T) {
 					r.Facts[i].Count++
 				}
 			}),
-			base: new(relayed()),
+			base: new(relayRuns()),
 			want: verdict.ExitFailed,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			budgets := parsed(t, []byte(c.budget))
+			budgets := mustParse(t, []byte(c.budget))
 			budgets[0].Partial = c.partial
 			report := Judge(budgets, *c.run, c.base)
 			report.Strict = c.strict

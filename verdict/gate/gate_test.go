@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// relayed returns two runs of a relayed message on one path. A publishes, B and C receive.
-func relayed() verdict.Record {
+// relayRuns returns two runs of one series in which A publishes, and B and C receive.
+func relayRuns() verdict.Record {
 	series := verdict.Series{Scenario: "macro", Path: "zerocopy"}
 	r := verdict.Record{
 		Settings: map[string]string{"messages": "1000", "workload": "seed 42"},
@@ -118,12 +118,12 @@ limits:
 }
 
 func TestJudge(t *testing.T) {
-	again := func(r *verdict.Record) { r.Facts[6].Count++ } // B decodes twice in the second run
+	extraDecode := func(r *verdict.Record) { r.Facts[6].Count++ } // B decodes twice in the second run
 	for name, test := range map[string]struct {
 		limit  string
 		change func(run *verdict.Record)
 		base   func(base *verdict.Record) // nil: no base
-		status Status                     // of the worst result
+		status Status                     // expected status of the worst result
 		code   int
 		cause  string
 	}{
@@ -137,7 +137,7 @@ func TestJudge(t *testing.T) {
 		"list of metrics":    {limit: "metric: [hashes/msg, decodes/msg], max: 1", status: Failed, code: 1},
 		"below min":          {limit: "metric: decodes/msg, min: 3", status: Failed, code: 1},
 		"warning":            {limit: "metric: decodes/msg, min: 3, warn: true", status: Warning},
-		"one run of two":     {limit: "metric: decodes/msg, max: 2", change: again, status: Failed, code: 1},
+		"one run of two":     {limit: "metric: decodes/msg, max: 2", change: extraDecode, status: Failed, code: 1},
 
 		"median":                  {limit: "metric: CPU time/msg, max: 150 µs", status: Holds},
 		"median above":            {limit: "metric: CPU time/msg, max: 149 µs", status: Failed, code: 1},
@@ -161,9 +161,9 @@ func TestJudge(t *testing.T) {
 
 		"no base":               {limit: "metric: decodes/msg, change: 0%", status: NotKnown, code: 3, cause: "the limit is for a change: give the run before as --base"},
 		"no change":             {limit: "metric: decodes/msg, change: 0%", base: func(*verdict.Record) {}, status: Holds},
-		"a rise in one run":     {limit: "metric: decodes/msg, change: 49%", change: again, base: func(*verdict.Record) {}, status: Failed, code: 1},
-		"a rise allowed":        {limit: "metric: decodes/msg, change: 1", change: again, base: func(*verdict.Record) {}, status: Holds},
-		"varied before":         {limit: "metric: decodes/msg, change: 0%", change: again, base: again, status: Holds},
+		"a rise in one run":     {limit: "metric: decodes/msg, change: 49%", change: extraDecode, base: func(*verdict.Record) {}, status: Failed, code: 1},
+		"a rise allowed":        {limit: "metric: decodes/msg, change: 1", change: extraDecode, base: func(*verdict.Record) {}, status: Holds},
+		"varied before":         {limit: "metric: decodes/msg, change: 0%", change: extraDecode, base: extraDecode, status: Holds},
 		"rise from 0":           {limit: "metric: decodes/msg, site: '*', change: 50%", change: func(r *verdict.Record) { r.Facts[2].Site = "relay.handler" }, base: func(*verdict.Record) {}, status: Failed, code: 1},
 		"slower":                {limit: "metric: CPU time/msg, change: 2%", base: func(b *verdict.Record) { halve(b, verdict.CPUTime) }, status: Failed, code: 1},
 		"rate fell":             {limit: "metric: messages/s, change: 40%", base: func(b *verdict.Record) { halve(b, verdict.WallTime) }, status: Failed, code: 1},
@@ -184,13 +184,13 @@ func TestJudge(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			run := relayed()
+			run := relayRuns()
 			if test.change != nil {
 				test.change(&run)
 			}
 			var base *verdict.Record
 			if test.base != nil {
-				before := relayed()
+				before := relayRuns()
 				test.base(&before)
 				base = &before
 			}
@@ -208,13 +208,13 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestCause names every site behind a count, and with a base those that count more.
+// A failed limit must name every call site that adds to the count. With a base, it names only the sites that rose.
 func TestCause(t *testing.T) {
 	b, err := Parse("b", []byte("limits: [{metric: decodes/msg, max: 2}]"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	run, base := relayed(), relayed()
+	run, base := relayRuns(), relayRuns()
 	more := run.Facts[2]
 	more.Site = "relay.handler"
 	run.Facts = append(run.Facts, more)
@@ -225,20 +225,20 @@ func TestCause(t *testing.T) {
 	}
 }
 
-// TestCauseOfBytes names the site at which messages became larger.
+// A failed limit on bytes must name the call site whose bytes rose.
 func TestCauseOfBytes(t *testing.T) {
 	b, err := Parse("b", []byte("limits: [{metric: decoded bytes/msg, change: 0%}]"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	run, base := relayed(), relayed()
+	run, base := relayRuns(), relayRuns()
 	run.Facts[2].Bytes++
 	if got := fmt.Sprint(Judge([]Budget{b}, run, &base).Results[0].At); got != "[relay.validator (relay/decode.go:12)]" {
 		t.Errorf("behind the bytes are %s", got)
 	}
 }
 
-// halve makes a metric half as much in every run.
+// halve divides every sample of metric by 2.
 func halve(r *verdict.Record, metric string) {
 	for i := range r.Samples {
 		if r.Samples[i].Metric == metric {
@@ -247,7 +247,7 @@ func halve(r *verdict.Record, metric string) {
 	}
 }
 
-// noRise is the budget of the package documentation that allows no count to rise.
+// noRise allows no count to rise. It is the example in the package documentation.
 const noRise = `limits:
   - node: "*"
     site: "*"
@@ -255,8 +255,8 @@ const noRise = `limits:
     change: 0%
 `
 
-// TestOwnBudget gives a record the budgets that it must hold: its own first one, and no
-// rise since itself. One event more for each message, anywhere, breaks both.
+// Any record must pass the budget that Init writes for it, and must pass noRise with itself as the base. One more event
+// per message, anywhere, must fail both.
 func TestOwnBudget(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		run := verdict.Record{Settings: map[string]string{"workload": "a: b", "window": strings.Repeat("too long for a line ", 9) + "\u202e", "rate": strings.Repeat("a b", 99)}}
@@ -372,7 +372,7 @@ limits:
   - {metric: decodes/msg, path: raw, max: 7}
 `
 	want := strings.NewReplacer("max: 5 ", "max: 2 ", "70 kB", "65 kB", "&twice 2", "&twice 1", "&many 9", "&many 3").Replace(budget)
-	got, changes, err := Ratchet("b", []byte(budget), relayed())
+	got, changes, err := Ratchet("b", []byte(budget), relayRuns())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +380,7 @@ limits:
 		t.Error("budget (-want +got):\n", diff)
 	}
 	const line = "limits: [{metric: hashes/msg, max: 100}, {metric: encodes/msg, max: 100}]"
-	if got, _, err := Ratchet("b", []byte(line), relayed()); string(got) != strings.ReplaceAll(line, "100", "1") {
+	if got, _, err := Ratchet("b", []byte(line), relayRuns()); string(got) != strings.ReplaceAll(line, "100", "1") {
 		t.Errorf("two numbers on a line: %s, %v", got, err)
 	}
 	if len(changes) != 4 || changes[1].String() != "line 5: µµ: 65 kB instead of 70 kB" {
@@ -388,8 +388,8 @@ limits:
 	}
 }
 
-// TestReport compares each format with a file: failures first, then what is n/a, then
-// warnings, and what holds in one line.
+// TestReport compares each output format with a golden file. Failures come first, then unmeasured figures, then
+// warnings. The limits that pass share one line.
 func TestReport(t *testing.T) {
 	b, err := Parse("budget.yaml", []byte(`settings: {messages: 1000}
 limits:
@@ -410,7 +410,7 @@ limits:
 	if err != nil {
 		t.Fatal(err)
 	}
-	run, base := relayed(), relayed()
+	run, base := relayRuns(), relayRuns()
 	run.Facts[6].Count++
 	run.Runs = append(run.Runs, verdict.Run{Series: run.Runs[0].Series, Number: 3, Unusable: "node B delivered 999 of 1000 messages"})
 	report := Judge([]Budget{b}, run, &base)
@@ -432,14 +432,13 @@ limits:
 	}
 }
 
-// TestShippedBudgets judges msgpath.lock by the claims of this project, and reads the
-// budget of memory.
+// msgpath.lock must pass the built-in acceptance budget. The memory budget must parse, but does not apply to a lock.
 func TestShippedBudgets(t *testing.T) {
 	lock, err := verdict.Read(msgpath.Lock)
 	if err != nil {
 		t.Fatal(err)
 	}
-	roles := map[string]string{"A": verdict.RolePublisher, "B": verdict.RoleReceiver} // in no lock
+	roles := map[string]string{"A": verdict.RolePublisher, "B": verdict.RoleReceiver} // a lock stores no roles
 	for _, run := range lock.Runs {
 		for i, n := range run.Nodes {
 			run.Nodes[i].Role = roles[n.Name]

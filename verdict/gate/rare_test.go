@@ -16,8 +16,8 @@ import (
 // A handshake is a benchmark that copies each message once, and decodes only a few times in a run.
 type handshake struct {
 	n       int     // iterations
-	decodes float64 // in the run
-	size    float64 // of each decode
+	decodes float64 // total for the run
+	size    float64 // bytes per decode
 }
 
 // text returns the line that go test prints, with the metrics of counterstest.PerOp.
@@ -45,15 +45,16 @@ func mustRead(t *testing.T, text string) verdict.Record {
 	return r
 }
 
-// standards returns the exit codes of after against everything that can be made from before.
-func standards(t *testing.T, before, after handshake) map[string]int {
+// exitCodes compares after with before in several ways (directly, by a lock and by budgets), and returns each exit
+// code. The entry "lock of both" instead says whether WriteLock accepts the two as runs of the same code.
+func exitCodes(t *testing.T, before, after handshake) map[string]int {
 	t.Helper()
 	base, run := mustRead(t, before.text()), mustRead(t, after.text())
 	var lock bytes.Buffer
 	if err := verdict.WriteLock(&lock, base); err != nil {
 		t.Fatal(err)
 	}
-	first, err := Init(base)
+	initial, err := Init(base)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,9 +65,9 @@ func standards(t *testing.T, before, after handshake) map[string]int {
 	exits := map[string]int{
 		"diff":           diff.Compare(base, run, diff.Options{}).Exit,
 		"diff with lock": diff.Compare(mustRead(t, lock.String()), run, diff.Options{}).Exit,
-		"gate init":      Judge(parsed(t, first), run, nil).ExitCode(),
-		"gate ratchet":   Judge(parsed(t, ratcheted), run, nil).ExitCode(),
-		"change":         Judge(parsed(t, []byte("limits: [{metric: decodes/msg, change: 0%}]")), run, &base).ExitCode(),
+		"gate init":      Judge(mustParse(t, initial), run, nil).ExitCode(),
+		"gate ratchet":   Judge(mustParse(t, ratcheted), run, nil).ExitCode(),
+		"change":         Judge(mustParse(t, []byte("limits: [{metric: decodes/msg, change: 0%}]")), run, &base).ExitCode(),
 		"version 1":      Judge(parseV1(t, "limits: [{metric: decodes/op, change: {max: 0%}}]"), run, &base).ExitCode(),
 		"lock of both":   verdict.ExitOK,
 	}
@@ -81,7 +82,7 @@ func TestRareEventPassesAtAnyIterations(t *testing.T) {
 		for _, n := range [][]int{{90_000, 60_000}, {1_000_000, 2500}, {1500, 1200}, {9_000_000, 7_000_000}, {50_000_000, 15_000_000}} {
 			fast, slow := handshake{n[0], 1, size}, handshake{n[1], 1, size}
 			for before, after := range map[handshake]handshake{fast: slow, slow: fast} {
-				for name, exit := range standards(t, before, after) {
+				for name, exit := range exitCodes(t, before, after) {
 					if exit != verdict.ExitOK {
 						t.Errorf("%s: exit code %d from %+v to %+v", name, exit, before, after)
 					}
@@ -94,7 +95,7 @@ func TestRareEventPassesAtAnyIterations(t *testing.T) {
 func TestRiseOfRareEventFails(t *testing.T) {
 	for _, decodes := range [][]float64{{0, 100}, {1, 100}, {100, 200}, {100, 160}, {1000, 1100}, {100_000, 100_100}} {
 		before, after := handshake{100_000, decodes[0], 30}, handshake{100_000, decodes[1], 30}
-		for name, exit := range standards(t, before, after) {
+		for name, exit := range exitCodes(t, before, after) {
 			if exit != verdict.ExitFailed {
 				t.Errorf("%s: exit code %d from %+v to %+v", name, exit, before, after)
 			}
@@ -109,7 +110,7 @@ func TestLimitOfZeroAdmitsNothing(t *testing.T) {
 	for _, figure := range []string{"decodes/msg", "decoded bytes/msg", "decodes/msg, site: 'notes.*'"} {
 		for _, bound := range []string{"max: 0", "equal: 0", "min: 0, max: 0", "change: 0", "change: 50%", "max: 1, change: 0%"} {
 			text := fmt.Sprintf("limits: [{metric: %s, %s}]", figure, bound)
-			budgets[text] = parsed(t, []byte(text))
+			budgets[text] = mustParse(t, []byte(text))
 		}
 	}
 	for _, bound := range []string{"hard: {max: 0}", "change: {max: 0%}"} {
@@ -121,8 +122,8 @@ func TestLimitOfZeroAdmitsNothing(t *testing.T) {
 		{1_000_000, 245, 1000}: verdict.ExitFailed, // one message in 4,096
 		{1_000_000, 1, 30}:     verdict.ExitFailed,
 	} {
-		exits := standards(t, never, after)
-		delete(exits, "lock of both") // which is no comparison
+		exits := exitCodes(t, never, after)
+		delete(exits, "lock of both") // this entry is not a comparison
 		for name, budget := range budgets {
 			exits[name] = Judge(budget, mustRead(t, after.text()), &base).ExitCode()
 		}
@@ -134,13 +135,14 @@ func TestLimitOfZeroAdmitsNothing(t *testing.T) {
 	}
 }
 
-// One event for every 4,096 messages is 0 at three decimals, but its bytes are those of each message.
+// One decode per batch of 4,096 messages rounds to 0.000 per message. It still processes the bytes of every message, so
+// it must not be ignored as rare.
 func TestRiseOfBatchedEventFails(t *testing.T) {
 	const iterations, batches, size = 1_000_000, 244, 4096 * 100
 	for _, decodes := range [][]float64{{0, batches}, {batches, 2 * batches}} {
 		before, after := handshake{iterations, decodes[0], size}, handshake{iterations, decodes[1], size}
-		exits := standards(t, before, after)
-		delete(exits, "lock of both") // which is no comparison
+		exits := exitCodes(t, before, after)
+		delete(exits, "lock of both") // this entry is not a comparison
 		for name, exit := range exits {
 			if exit != verdict.ExitFailed {
 				t.Errorf("%s: exit code %d from %+v to %+v", name, exit, before, after)
@@ -184,14 +186,14 @@ func TestRatchetOfBytes(t *testing.T) {
 		if want := fmt.Sprintf(limits, 2_000_000, c.decoded); err != nil || string(got) != want {
 			t.Fatalf("%s: %v\n%s\nwant\n%s", name, err, got, want)
 		}
-		if report := Judge(parsed(t, got), run, nil); report.ExitCode() != verdict.ExitOK {
+		if report := Judge(mustParse(t, got), run, nil); report.ExitCode() != verdict.ExitOK {
 			t.Errorf("%s: %+v", name, report.Entries())
 		}
 	}
 }
 
-// The files in testdata/unrounded are from release bc1b3f45, which compared counts without a tolerance: the
-// output of lock and gate init for fast.txt, and a budget that gate ratchet has lowered to it.
+// Files from release bc1b3f45, which compared counts without a tolerance, must still work. testdata/unrounded has what
+// that release's lock, gate init and gate ratchet commands wrote for fast.txt.
 func TestUnroundedFilesStillPass(t *testing.T) {
 	file := func(name string) []byte {
 		text, err := os.ReadFile("testdata/unrounded/" + name)
@@ -203,7 +205,7 @@ func TestUnroundedFilesStillPass(t *testing.T) {
 	for name, want := range map[string]int{"fast.txt": verdict.ExitOK, "slow.txt": verdict.ExitOK, "worse.txt": verdict.ExitFailed} {
 		run := mustRead(t, string(file(name)))
 		for _, budget := range []string{"init.yaml", "ratcheted.yaml"} {
-			if report := Judge(parsed(t, file(budget)), run, nil); report.ExitCode() != want {
+			if report := Judge(mustParse(t, file(budget)), run, nil); report.ExitCode() != want {
 				t.Errorf("%s against %s: want exit code %d: %+v", name, budget, want, report.Entries())
 			}
 		}

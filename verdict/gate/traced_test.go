@@ -8,7 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// traceWith returns the trace of a service that decodes each message once, with some added events.
+// traceWith returns the trace of a service that decodes each message once. events lists the extra functions that the
+// user asked to trace, such as "decode=a.F".
 func traceWith(events string) verdict.Record {
 	series := verdict.Series{Scenario: "orders", Path: verdict.Messages}
 	return verdict.Record{
@@ -22,7 +23,7 @@ func traceWith(events string) verdict.Record {
 	}
 }
 
-func parsed(t *testing.T, text []byte) []Budget {
+func mustParse(t *testing.T, text []byte) []Budget {
 	t.Helper()
 	b, err := Parse("budget.yaml", text)
 	if err != nil {
@@ -49,15 +50,15 @@ func TestDroppedEvents(t *testing.T) {
 		"one of many":  {many + "decode=a.F", many, "decode=a.F"},
 	} {
 		before, after := traceWith(test.before), traceWith(test.after)
-		first, err := Init(before)
+		initial, err := Init(before)
 		if err != nil {
 			t.Fatal(err)
 		}
-		settings, _, _ := strings.Cut(string(first), "\nlimits:")
+		settings, _, _ := strings.Cut(string(initial), "\nlimits:")
 		for limit, report := range map[string]Report{
-			"traced": Judge(parsed(t, first), after, nil),
-			"max":    Judge(parsed(t, []byte(settings+"limits: [{metric: decodes/msg, max: 1}]")), after, nil),
-			"change": Judge(parsed(t, []byte("limits: [{metric: decodes/msg, change: 0%}]")), after, &before),
+			"traced": Judge(mustParse(t, initial), after, nil),
+			"max":    Judge(mustParse(t, []byte(settings+"limits: [{metric: decodes/msg, max: 1}]")), after, nil),
+			"change": Judge(mustParse(t, []byte("limits: [{metric: decodes/msg, change: 0%}]")), after, &before),
 		} {
 			want := verdict.ExitOK
 			if test.dropped != "" {
@@ -70,8 +71,8 @@ func TestDroppedEvents(t *testing.T) {
 	}
 }
 
-// A tightened limit must judge as one that gate init writes for the same run, also where the size
-// of a message has another source than before.
+// "from" records how the size of a message was determined. Ratchet must update it when it lowers a limit, or the limit
+// would judge differently from one that Init writes for the same run.
 func TestRatchetKeepsTheSourceOfTheSize(t *testing.T) {
 	for _, test := range []struct{ traced, from, want string }{
 		{"{count: 2, steady: 2, bytes: 4000, size: 2000}", "", "{count: 1, steady: 1, bytes: 2000, size: 2000}"},
@@ -93,14 +94,14 @@ func TestRatchetKeepsTheSourceOfTheSize(t *testing.T) {
 		if err != nil || string(text) != head+test.want {
 			t.Fatalf("%s with a size from %q: %v\n%s", test.traced, test.from, err, text)
 		}
-		if report := Judge(parsed(t, text), run, nil); report.ExitCode() != verdict.ExitOK {
+		if report := Judge(mustParse(t, text), run, nil); report.ExitCode() != verdict.ExitOK {
 			t.Errorf("%s: %+v", text, report.Entries())
 		}
 	}
 }
 
-// Only copies showed the size at first, and then a decode does. A copy that grows tenfold must
-// not pass for a larger message.
+// The first budget took the message size from copies, and the run given to Ratchet takes it from a decode. A copy that
+// then grows tenfold must fail, and not be mistaken for a larger message.
 func TestRatchetedLimitNoticesALargerCopy(t *testing.T) {
 	copying := func(bytes float64, from string) verdict.Record {
 		r := traceWith("")
@@ -108,12 +109,12 @@ func TestRatchetedLimitNoticesALargerCopy(t *testing.T) {
 		r.Runs[0].SizeFrom, r.Runs[0].CopyStacks = from, 1
 		return r
 	}
-	const first = "limits: [{metric: copies/msg, traced: {count: 2, steady: 2, bytes: 4000, size: 2000, from: copies, stacks: 2}}]"
-	text, _, err := Ratchet("budget.yaml", []byte(first), copying(200, ""))
+	const initial = "limits: [{metric: copies/msg, traced: {count: 2, steady: 2, bytes: 4000, size: 2000, from: copies, stacks: 2}}]"
+	text, _, err := Ratchet("budget.yaml", []byte(initial), copying(200, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report := Judge(parsed(t, text), copying(2000, verdict.SizeFromCopies), nil); report.ExitCode() != verdict.ExitFailed {
+	if report := Judge(mustParse(t, text), copying(2000, verdict.SizeFromCopies), nil); report.ExitCode() != verdict.ExitFailed {
 		t.Errorf("exit code %d with %s", report.ExitCode(), text)
 	}
 }
@@ -138,7 +139,7 @@ func TestUnknownFieldOfTraced(t *testing.T) {
 	}
 }
 
-// A limit with traced is judged by that alone, so another bound beside it would be ignored.
+// Parse must refuse other bounds beside "traced", because Judge would silently ignore them.
 func TestTracedStandsAlone(t *testing.T) {
 	const limit = "limits: [{metric: copies/msg, traced: {count: 2, steady: 2, bytes: 8000, size: 4000}"
 	for _, bound := range []string{"", ", min: 1", ", max: 1", ", equal: 1", ", change: 0%"} {
@@ -162,11 +163,11 @@ func TestMalformedTracedIsRefused(t *testing.T) {
 	}
 }
 
-// A figure that the first budget leaves out cannot fail a later trace.
+// If Init left a figure out of the budget, a later rise of that figure would pass.
 func TestInitKeepsEveryFigureOfATrace(t *testing.T) {
 	for want, edit := range map[string]func(*verdict.Record){
 		"{count: 1, steady: 1, bytes: 2000, size: 2000}":         func(*verdict.Record) {},
-		"{count: 0, steady: 0, bytes: 0, size: 2000, stacks: 0}": func(*verdict.Record) {}, // copies
+		"{count: 0, steady: 0, bytes: 0, size: 2000, stacks: 0}": func(*verdict.Record) {}, // the limit on copies
 		"{count: 1, steady: 0, bytes: 2000, size: 2000}":         func(r *verdict.Record) { r.Facts[0].Steady = 0 },
 		"bytes: 2000, size: 2000, from: declared}":               func(r *verdict.Record) { r.Runs[0].SizeFrom = verdict.SizeDeclared },
 		"bytes: 2000, size: 2000, from: copies, stacks: 0}":      func(r *verdict.Record) { r.Runs[0].SizeFrom = verdict.SizeFromCopies },
@@ -175,8 +176,8 @@ func TestInitKeepsEveryFigureOfATrace(t *testing.T) {
 	} {
 		run := traceWith("")
 		edit(&run)
-		if first, err := Init(run); err != nil || !strings.Contains(string(first), want) {
-			t.Errorf("error %v, want %s in:\n%s", err, want, first)
+		if initial, err := Init(run); err != nil || !strings.Contains(string(initial), want) {
+			t.Errorf("error %v, want %s in:\n%s", err, want, initial)
 		}
 	}
 }

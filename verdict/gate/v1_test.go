@@ -42,7 +42,7 @@ func TestVersion1Bounds(t *testing.T) {
 		"metric: decodes/op, change: {equal: 0}":          Failed,
 		"metric: decodes/op, soft-change: {max: -50%}":    Warning,
 		"metric: B/op, hard: {max: 1.005 kB}":             Holds,
-		"metric: B/op, hard: {max: 1004}":                 Failed, // in one run only
+		"metric: B/op, hard: {max: 1004}":                 Failed, // only the last run exceeds the limit
 		"metric: B/op, change: {max: 2}":                  Failed,
 		"metric: ns/op, hard: {max: 2005}":                Holds,
 		"metric: ns/op, hard: {max: 2004}":                Skipped,
@@ -99,7 +99,7 @@ func TestVersion1Tables(t *testing.T) {
 		`relay.validator: [2, 0], relay.handler: [0, 0], relay.publish: [0, 0], "*": [0, 0]`: verdict.ExitOK,
 	} {
 		budgets := parseV1(t, "tables: [{node: receiver, metrics: [decodes/msg, hashes/msg], sites: {"+rows+"}}]")
-		if got := Judge(budgets, relayed(), nil).ExitCode(); got != want {
+		if got := Judge(budgets, relayRuns(), nil).ExitCode(); got != want {
 			t.Errorf("%s: exit code %d, want %d", rows, got, want)
 		}
 	}
@@ -111,10 +111,10 @@ func TestVersion1MissingFigures(t *testing.T) {
 		"metric: latency-p99-ns, hard: {max: 1 s}": verdict.ExitUnexamined, // two runs are inconclusive
 		"metric: latency-p50-ns, hard: {max: 1 s}": verdict.ExitUnusable,
 		"metric: copies/msg, hard: {max: 1}":       verdict.ExitUnusable,
-		"metric: B/op, change: {max: 0}":           verdict.ExitFailed, // only the base has it
+		"metric: B/op, change: {max: 0}":           verdict.ExitFailed, // only the base has B/op
 		"metric: allocs/op, change: {max: 0}":      verdict.ExitUnexamined,
 	} {
-		if got := Judge(parseV1(t, "limits: [{"+limit+"}]"), relayed(), &base).ExitCode(); got != want {
+		if got := Judge(parseV1(t, "limits: [{"+limit+"}]"), relayRuns(), &base).ExitCode(); got != want {
 			t.Errorf("%s: exit code %d, want %d", limit, got, want)
 		}
 	}
@@ -142,7 +142,7 @@ func TestVersion1BuiltInCounts(t *testing.T) {
 
 func TestVersion1Ratchet(t *testing.T) {
 	const text = "version: 1\nlimits:\n  - {metric: decodes/msg, hard: {max: %d}, change: {max: 9}} # kept\n"
-	got, _, err := Ratchet("old.yaml", fmt.Appendf(nil, text, 9), relayed())
+	got, _, err := Ratchet("old.yaml", fmt.Appendf(nil, text, 9), relayRuns())
 	if want := fmt.Sprintf(text, 2); string(got) != want || err != nil {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
