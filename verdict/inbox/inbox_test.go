@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
-func written[Run Baseline | Sustained](t *testing.T, runs ...Run) []byte {
+func render[Run Baseline | Sustained](t *testing.T, runs ...Run) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	if err := Write(&out, runs...); err != nil {
@@ -22,7 +22,7 @@ func written[Run Baseline | Sustained](t *testing.T, runs ...Run) []byte {
 	return out.Bytes()
 }
 
-// sustained returns a run with samples, and without a pool or a vacuum, as on SQLite.
+// sustained returns a run with samples. Like a run on SQLite, it has no figures for a connection pool or a vacuum.
 func sustained() Sustained {
 	r := Published().Sustained[0]
 	r.Observed.PoolQueue, r.Storage.VacuumMs, r.Metadata.HeldConnections = nil, 0, 0
@@ -36,7 +36,7 @@ func sustained() Sustained {
 	return r
 }
 
-// TestPublished reads every field of the published results, and writes the same.
+// The published results must be valid, and writing them back must reproduce their files, so that no field is lost.
 func TestPublished(t *testing.T) {
 	published := Published()
 	for _, b := range published.Baseline {
@@ -49,13 +49,13 @@ func TestPublished(t *testing.T) {
 			t.Errorf("%s: %q", s.MeasuredAt, problems)
 		}
 	}
-	golden.Equal(t, "published/baseline.json", bytes.ReplaceAll(written(t, published.Baseline...), []byte(KindBaseline), []byte(kindPublished)))
-	golden.Equal(t, "published/sustained.json", written(t, published.Sustained...))
+	golden.Equal(t, "published/baseline.json", bytes.ReplaceAll(render(t, published.Baseline...), []byte(KindBaseline), []byte(kindPublished)))
+	golden.Equal(t, "published/sustained.json", render(t, published.Sustained...))
 }
 
 func TestReadWhatWasWritten(t *testing.T) {
 	want := sustained()
-	text := written(t, want)
+	text := render(t, want)
 	got, err := Read(text)
 	if err != nil {
 		t.Fatal(err)
