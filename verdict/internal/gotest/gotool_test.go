@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// TestGoTool reads what the installed go command prints. Each case links a test binary, so
+// Parse must understand the real output of the installed go command. Each case links a test binary, so
 // most run only with MSGPATH_SLOW_TESTS.
 func TestGoTool(t *testing.T) {
 	archive, err := txtar.ParseFile("testdata/module.txtar")
