@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// delivery returns what both delivery benchmarks may find: two runs on PostgreSQL, and one on
-// SQLite, which has no pool and no vacuum.
+// delivery returns a page with made-up results of the baseline and sustained delivery benchmarks. Two runs are on
+// PostgreSQL, and one is on SQLite, which has no connection pool and no vacuum.
 func delivery(t *testing.T) Page {
 	var r inbox.Results
 	for i := range 3 {
@@ -33,12 +33,12 @@ func delivery(t *testing.T) Page {
 			Measured: inbox.Measured{PerSecond: 12000 + 1000*float64(i), LatencyMs: inbox.Latency{"p95": 8}},
 			Simpler:  inbox.Measured{PerSecond: 3500, LatencyMs: inbox.Latency{"p95": 21}},
 		}}
-		s.Scenarios = []inbox.Load{load(inbox.PublishedSchedule, 1+0.1*float64(i), i < 2), load(inbox.Burst, 4+float64(i), i < 2), load(inbox.BurstInOrder, 4+float64(i), i < 2)}
+		s.Scenarios = []inbox.Load{loadScenario(inbox.PublishedSchedule, 1+0.1*float64(i), i < 2), loadScenario(inbox.Burst, 4+float64(i), i < 2), loadScenario(inbox.BurstInOrder, 4+float64(i), i < 2)}
 		s.Scenarios[2].Cold.CompletionMs = inbox.Latency{"p95": 31000}
 		r.Baseline, r.Sustained = append(r.Baseline, b), append(r.Sustained, s)
 	}
 	var file bytes.Buffer
-	if err := inbox.Write(&file, r.Sustained...); err != nil { // which computes the peaks
+	if err := inbox.Write(&file, r.Sustained...); err != nil { // Write computes the peaks
 		t.Fatal(err)
 	}
 	sustained, err := inbox.Read(file.Bytes())
@@ -48,8 +48,8 @@ func delivery(t *testing.T) Page {
 	return Page{Delivery: inbox.Results{Baseline: r.Baseline, Sustained: sustained.Sustained}}
 }
 
-// load returns a scenario with a backlog that grows for 30 seconds and shrinks after 90.
-func load(name string, factor float64, pool bool) inbox.Load {
+// loadScenario returns a scenario whose backlog grows from second 30 to second 90, and then shrinks.
+func loadScenario(name string, factor float64, pool bool) inbox.Load {
 	l := inbox.Published().Sustained[0].Scenarios[0]
 	l.Name, l.Order, l.Cold.CompletionMs = name, inbox.RoundRobin, inbox.Latency{"p95": 900 * factor}
 	for second := range 180 {

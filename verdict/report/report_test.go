@@ -23,8 +23,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// record returns two runs each of two paths. With extra, zerocopy hashes once more.
-func record(extra bool) verdict.Record {
+// record returns two runs each of the paths baseline and zerocopy. With extraHash, zerocopy hashes once more.
+func record(extraHash bool) verdict.Record {
 	r := verdict.Record{
 		MeasuredAt:  time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		Environment: map[string]string{"commit": "0123456789abcdef", "cpu": "Example", "cores": "2", "load": "3.5", "command": "msgpath bench all"},
@@ -40,7 +40,7 @@ func record(extra bool) verdict.Record {
 		if path == "baseline" {
 			places = append(places, place("B", "relay.handler", "decode"), place("B", "relay.handler", "copy"))
 		}
-		if extra && path == "zerocopy" {
+		if extraHash && path == "zerocopy" {
 			places = append(places, place("B", "archive.archive", "hash"))
 			r.Lines = []verdict.Line{{Place: places[len(places)-1], At: []string{"archive/archive.go:164"}}}
 		}
@@ -60,7 +60,7 @@ func record(extra bool) verdict.Record {
 			}
 		}
 		for _, at := range []float64{50, 90, 99, 99.9, 100} {
-			for run := range 3 { // 0: all runs together, for the curve; the table has the others
+			for run := range 3 { // run 0 pools all runs for the curve; the table uses runs 1 and 2
 				r.Samples = append(r.Samples, verdict.Sample{Series: series, Metric: verdict.IntendedTime, Run: run, At: at, Value: at * float64(2-i) * float64(1+run) * 1e-4})
 			}
 		}
@@ -69,7 +69,7 @@ func record(extra bool) verdict.Record {
 	return r
 }
 
-// regression is a page about a change for the worse that a limit catches, too.
+// regression returns the page for an extra hash that fails both the comparison and a budget's limit.
 func regression() Page {
 	before := record(false)
 	three, one := 3.0, 1.0
@@ -91,7 +91,7 @@ func regression() Page {
 	}
 }
 
-// pages are the kinds of pages that people see.
+// pages returns an example of each kind of page, by name.
 func pages(t *testing.T) map[string]Page {
 	lock, err := verdict.ReadFiles("../testdata/light.lock")
 	if err != nil {
@@ -111,7 +111,7 @@ func pages(t *testing.T) map[string]Page {
 		"two traces":       twoTraces(t),
 		"hostile traces":   hostileTraces(t),
 		"unusable":         {Run: unusable},
-		"baseline":         session(t, "PASS", "WARN", "FAIL", "NOT RUN"),
+		"baseline":         benchPage(t, "PASS", "WARN", "FAIL", "NOT RUN"),
 		"empty":            {},
 		"hostile":          hostile(regression()),
 		"delivery":         delivery(t),
@@ -133,7 +133,7 @@ func TestCodeSpanHoldsNoMarkup(t *testing.T) {
 
 const attack = `</style><script>alert(1)</script><img src=x onerror=alert(1)>"'&|[a](javascript:b)` + "\x00\u2028`"
 
-func poison(v reflect.Value) {
+func appendAttack(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
 		if s := v.String(); s != "" && v.CanSet() && v.Type() == reflect.TypeFor[string]() && !slices.Contains(verdict.Events, s) && !strings.Contains(s, "/msg") && !strings.Contains(s, "heap") && !strings.Contains(s, "intended") {
@@ -141,11 +141,11 @@ func poison(v reflect.Value) {
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
-			poison(v.Elem())
+			appendAttack(v.Elem())
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			poison(v.Index(i))
+			appendAttack(v.Index(i))
 		}
 	case reflect.Map:
 		for _, key := range v.MapKeys() {
@@ -157,24 +157,24 @@ func poison(v reflect.Value) {
 	case reflect.Struct:
 		if v.Type() != reflect.TypeFor[time.Time]() {
 			for i := range v.NumField() {
-				poison(v.Field(i))
+				appendAttack(v.Field(i))
 			}
 		}
 	}
 }
 
-// hostile returns a page with an attack in each string but those that programs compare: names
-// of events and metrics.
+// hostile returns p with attack appended to its strings. Names of events and metrics stay, because the
+// report looks them up.
 func hostile(p Page) Page {
 	for i := range p.Run.Runs {
 		p.Run.Runs[i].Counted = slices.Clone(verdict.CounterEvents)
 		p.Before.Runs[i].Counted = slices.Clone(verdict.CounterEvents)
 	}
-	poison(reflect.ValueOf(&p).Elem())
+	appendAttack(reflect.ValueOf(&p).Elem())
 	return p
 }
 
-func written(t *testing.T, write func(io.Writer, Page) error, p Page) []byte {
+func render(t *testing.T, write func(io.Writer, Page) error, p Page) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	if err := write(&out, p); err != nil {
@@ -183,16 +183,16 @@ func written(t *testing.T, write func(io.Writer, Page) error, p Page) []byte {
 	return out.Bytes()
 }
 
-// TestGolden holds a page without its style, and the same as Markdown, and a delivery report.
+// TestGolden compares a regression's HTML (without CSS) and Markdown, and a delivery report, with golden files.
 func TestGolden(t *testing.T) {
-	page := regexp.MustCompile(`(?s)<style>.*?</style>`).ReplaceAll(written(t, WriteHTML, regression()), nil)
+	page := regexp.MustCompile(`(?s)<style>.*?</style>`).ReplaceAll(render(t, WriteHTML, regression()), nil)
 	golden.Equal(t, "testdata/regression.html", page)
-	golden.Equal(t, "testdata/regression.md", written(t, WriteMarkdown, regression()))
-	golden.Equal(t, "testdata/delivery.md", written(t, WriteMarkdown, delivery(t)))
+	golden.Equal(t, "testdata/regression.md", render(t, WriteMarkdown, regression()))
+	golden.Equal(t, "testdata/delivery.md", render(t, WriteMarkdown, delivery(t)))
 }
 
-// TestCauseIsOneEntry looks for a change that a limit catches too: the limit belongs to it.
-// A limit that fails at another line of the same file is an entry of its own.
+// If a rise and a failed limit have the same source line, the page lists the limit under the rise. A limit that fails
+// at another line of the same file gets its own entry.
 func TestCauseIsOneEntry(t *testing.T) {
 	a := newAnswer(regression())
 	if len(a.Causes) != 2 || !strings.Contains(a.Causes[1].Text, "rose") || !slices.Equal(a.Causes[0].Lines, []string{"This breaks a limit: a message is hashed twice"}) {
@@ -208,7 +208,7 @@ func TestCauseIsOneEntry(t *testing.T) {
 	}
 }
 
-// What got better did not cause a failure.
+// An improvement must be listed as a note, and not among the causes of a failure.
 func TestBetterIsNoCause(t *testing.T) {
 	p := regression()
 	p.Diff.Causes[0].Better, p.Diff.Rises = true, nil
@@ -242,7 +242,7 @@ func TestHeading(t *testing.T) {
 	}
 }
 
-// TestUnknownIsNoZero draws paths of which nothing was counted.
+// A chart must show n/a, and not 0, for a path that was not counted.
 func TestUnknownIsNoZero(t *testing.T) {
 	r := record(false)
 	for i := range r.Runs {
@@ -276,8 +276,8 @@ func TestSegmentsThatChanged(t *testing.T) {
 	}
 }
 
-// TestPages: a page has only elements of the template, a heading order without gaps, and
-// loads nothing, whatever names are in it.
+// Names in the input must not inject HTML: a page has only the template's elements, and loads nothing.
+// Its headings must skip no level.
 func TestPages(t *testing.T) {
 	template := make(map[string]bool)
 	for _, tag := range regexp.MustCompile(`<([a-z0-9]+)`).FindAllStringSubmatch(traceText+pageText, -1) {
@@ -285,7 +285,7 @@ func TestPages(t *testing.T) {
 	}
 	for name, p := range pages(t) {
 		t.Run(name, func(t *testing.T) {
-			document, err := html.Parse(bytes.NewReader(written(t, WriteHTML, p)))
+			document, err := html.Parse(bytes.NewReader(render(t, WriteHTML, p)))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -309,7 +309,7 @@ func TestPages(t *testing.T) {
 					}
 				}
 			}
-			if text := written(t, WriteMarkdown, p); bytes.Contains(text, []byte("<script")) || bytes.Contains(text, []byte("<img")) {
+			if text := render(t, WriteMarkdown, p); bytes.Contains(text, []byte("<script")) || bytes.Contains(text, []byte("<img")) {
 				t.Error("the Markdown has an element of a name")
 			}
 		})
@@ -355,7 +355,7 @@ func TestPictures(t *testing.T) {
 
 func TestPicturesAreLabelled(t *testing.T) {
 	dir := t.TempDir()
-	if err := errors.Join(WritePictures(dir, session(t)), WritePictures(dir, delivery(t))); err != nil {
+	if err := errors.Join(WritePictures(dir, benchPage(t)), WritePictures(dir, delivery(t))); err != nil {
 		t.Fatal(err)
 	}
 	for name, labels := range map[string][]string{

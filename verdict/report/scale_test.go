@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// shapes are the ways in which a record grows. Each gives the series, site and metric of entry id.
+// shapes are the dimensions in which a record can grow. entry returns the series, call site and metric for the item id.
 var shapes = []struct {
 	name  string
 	entry func(id string) (verdict.Series, string, string)
@@ -22,7 +22,7 @@ var shapes = []struct {
 	{"disjoint", func(id string) (verdict.Series, string, string) { return verdict.Series{Scenario: id}, id, id + "/op" }},
 }
 
-func grown(n int, entry func(id string) (verdict.Series, string, string)) Page {
+func pageOfSize(n int, entry func(id string) (verdict.Series, string, string)) Page {
 	var r verdict.Record
 	for i := range n {
 		series, site, metric := entry(fmt.Sprintf("n%06d", i))
@@ -49,7 +49,7 @@ var formats = []struct {
 func TestOutputGrowsLinearly(t *testing.T) {
 	for _, shape := range shapes {
 		for _, f := range formats {
-			small, large := len(written(t, f.write, grown(16, shape.entry))), len(written(t, f.write, grown(160, shape.entry)))
+			small, large := len(render(t, f.write, pageOfSize(16, shape.entry))), len(render(t, f.write, pageOfSize(160, shape.entry)))
 			if large > 11*small {
 				t.Errorf("%s as %s: ten times the input gives %d bytes after %d", shape.name, f.name, large, small)
 			}
@@ -64,7 +64,7 @@ func BenchmarkReport(b *testing.B) {
 		for _, f := range formats {
 			for _, n := range []int{1000, 10000} {
 				b.Run(fmt.Sprintf("%s/%s/n=%d", shape.name, f.name, n), func(b *testing.B) {
-					p := grown(n, shape.entry)
+					p := pageOfSize(n, shape.entry)
 					for b.Loop() {
 						if err := f.write(io.Discard, p); err != nil {
 							b.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// meshRecord has six runs of each path with so many microseconds of CPU time per delivery.
+// meshRecord returns six runs of each path. micros gives each path's CPU time per delivery in microseconds.
 func meshRecord(micros map[string]float64) (r verdict.Record) {
 	for _, path := range []string{"zerocopy", "zerocopy+line", "raw", "raw+line"} {
 		series := verdict.Series{Scenario: "mesh", Path: path}
@@ -25,7 +25,7 @@ func meshRecord(micros map[string]float64) (r verdict.Record) {
 
 func TestSplitOfADelivery(t *testing.T) {
 	t.Parallel()
-	// The line of zerocopy is slower than its mesh, as noise can make it.
+	// Zerocopy is slower in a line topology than in the mesh, as noise can make it. No bar may get a negative width.
 	p := Page{Run: meshRecord(map[string]float64{"zerocopy": 300, "zerocopy+line": 310, "raw": 1000, "raw+line": 200})}
 	var html, markdown strings.Builder
 	dir := t.TempDir()
