@@ -103,6 +103,8 @@ func TestJSONReadsBack(t *testing.T) {
 func TestForeignNames(t *testing.T) {
 	before, after := benchData(t), benchData(t)
 	after.Runs[0].Unusable = "a|b <script>\n# c, \"d\""
+	const site = `<script>a,"b"`
+	after = addFact(after, "macro", "zerocopy", "B", site, "hash")
 	r := Compare(before, after, Options{})
 	for _, bad := range []string{"<script>", "\n#"} {
 		if text := render(t, "md", r); strings.Contains(text, bad) {
@@ -112,6 +114,9 @@ func TestForeignNames(t *testing.T) {
 	rows, err := csv.NewReader(strings.NewReader(render(t, "csv", r))).ReadAll()
 	if err != nil || !strings.Contains(rows[1][8], after.Runs[0].Unusable) {
 		t.Errorf("CSV: %v, %q", err, rows)
+	}
+	if !slices.Contains(slices.Concat(rows...), site) {
+		t.Errorf("no cell of the CSV holds the call site %s: %q", site, rows)
 	}
 }
 
