@@ -38,8 +38,8 @@ func TestFirstLogLineDoesNotDecideTheFormat(t *testing.T) {
 	}
 }
 
-// Bytes are compared only between equal workloads, so the reader of schema 2 must build the same
-// workload string as package bench does.
+// Byte counts are compared only between records with the same "workload" setting. For a file of schema 2, Read must
+// therefore build that setting exactly as package bench does.
 func TestWorkloadOfSchema2(t *testing.T) {
 	r := must(Read([]byte(replace(string(must(os.ReadFile("testdata/schema2.json"))), `"messages": 100`, `"messages": 10`))))
 	if got := r.Settings["workload"]; got != "seed 42, profile 10/50/150kB@25/50/25, 10 messages, hash blake3, archive sqlite::memory:" {

@@ -13,7 +13,7 @@ func TestIndexAgreesWithScan(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Facts[0].Site = "-" // "-" marks a total, here mixed with counts by call site
+		r.Facts[0].Site = "-" // mix a total (site "-") with the counts by call site
 		x := r.Index()
 		for _, f := range r.Facts {
 			for _, metric := range append(verdict.ExactMetrics(), verdict.Rate, verdict.Unexplained, "latency p99") {

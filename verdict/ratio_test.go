@@ -57,8 +57,8 @@ func TestJudgeRatios(t *testing.T) {
 	}
 }
 
-// A ratio divides runs that have the same number. An invalid run removes its pair, and makes the exit
-// code ExitUnusable.
+// Ratios pair run i of one series with run i of the other. A pair with an invalid run is dropped, and the exit code
+// becomes ExitUnusable.
 func TestRatiosAreOfEachRun(t *testing.T) {
 	r := ratioRecord(8)
 	r.Runs[0].Unusable = "lost a message"

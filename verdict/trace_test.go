@@ -42,8 +42,8 @@ func tracedSite(id, event, count, line, outer string) string {
 	}, "\t")
 }
 
-// The program reaches the same work from two callers, whose messages must add up in one run. The recorder tracked only
-// a sample of the buffers, but all messages must be counted.
+// A program handles 200 messages from one caller and 300,000 from another. Read must report one run with the exact sum,
+// although the "buffers" lines (count, bytes, site:events...) are only estimates from sampling.
 func TestTracedMessages(t *testing.T) {
 	r, err := Read(traceOf(
 		tracedSite("1", "decode x", "200", "7", "20"), tracedSite("2", "hash x", "200", "8", "20"), tracedSite("3", "copy x", "200", "9", "20"),
@@ -69,9 +69,9 @@ func TestTracedMessages(t *testing.T) {
 	}
 }
 
-// Format 1 infers the number of messages from buffers. A frame and the message inside it reach the same
-// source lines, and must count as one message. A buffer that has many events but was not sampled (the
-// heartbeat) must not add messages.
+// In trace format 1, the number of messages is inferred from the buffers seen. A frame and the message inside it are
+// two buffers at the same source lines, and must count as one message. In "heartbeat", sampling missed a buffer that is
+// decoded many times. Those decodes must not count as more messages.
 func TestTracedForms(t *testing.T) {
 	for name, c := range map[string]struct {
 		lines    []string
