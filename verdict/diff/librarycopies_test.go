@@ -10,7 +10,7 @@ import (
 )
 
 func TestMovedCopy(t *testing.T) {
-	// The lines "fill" and "parse" copy through the same method of a reader: one by way of a library, and one directly.
+	// Two source lines copy by calling bytes.Reader.Read: "fill" through a library, and "parse" directly.
 	buffered, direct := work{"copy", "fill", 1, 0, 4000}, work{"copy", "parse", 1, 1, 4000}
 	added := work{"copy", "send", 1, 1, 4000}
 	run := func(works ...work) verdict.Record {

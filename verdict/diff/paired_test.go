@@ -8,10 +8,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// driftingPairs returns 24 interleaved pairs of runs of seven series. The machine drifts by 25 % between pairs and by
-// 3 % within one. The first series slows down by the factor slower, and has one outlier.
-func driftingPairs(random *rand.Rand, slower float64) (before, after verdict.Record) {
-	before, after = noisyRuns(cpuTimes(), 24, 0.02, random, map[string]float64{"macro path0": slower})
+// driftingPairs returns 24 before/after pairs of runs for each of seven series. The machine's speed varies by 25 %
+// between pairs and by 3 % within a pair. The first series gets slower by the given factor, and has one outlier.
+func driftingPairs(random *rand.Rand, factor float64) (before, after verdict.Record) {
+	before, after = noisyRuns(cpuTimes(), 24, 0.02, random, map[string]float64{"macro path0": factor})
 	for i := range before.Samples {
 		drift := math.Exp(0.25 * random.NormFloat64())
 		before.Samples[i].Value *= drift

@@ -9,9 +9,9 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// trace returns the trace of a relay that stores numStored of its messages. The validator decodes each message once,
-// and decodes says how often the handler does. Both call the same function. The program ended before the handler
-// decoded the last two messages.
+// trace returns the trace of a relay that stores numStored of its messages. Its validator decodes each message once,
+// and its handler decodes it the given number of times, through the same function. The last two messages never reach
+// the handler.
 func trace(t *testing.T, messages, decodes, numStored int) verdict.Record {
 	t.Helper()
 	var text strings.Builder

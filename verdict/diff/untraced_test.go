@@ -57,8 +57,8 @@ func TestBenchmemShowsTheSavingOfANewPool(t *testing.T) {
 	}
 }
 
-// The base fills a ring buffer during timed set-up, and the change allocates once per message instead. -benchmem shows
-// a saving, but the new allocation must still fail.
+// The old code fills a ring buffer during timed set-up, and the new code allocates once per message instead. -benchmem
+// shows a saving, but the comparison must still fail.
 func TestSavingInSetUpExcusesNoNewLine(t *testing.T) {
 	before := traceRuns("alloc", map[string]string{"get run": "00000"})
 	before.Samples = evidence.UntracedSamples(before.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 3, Bytes: 300}}, rule.RunsPerSide))

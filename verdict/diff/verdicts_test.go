@@ -29,17 +29,17 @@ func TestWholeVerdicts(t *testing.T) {
 		return r
 	}
 	const (
-		ownCodec = "example.org/relay looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'encode=example.org/relay.CompressBlock'"
-		library  = "example.org/fast looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'decode=example.org/fast.Parse'"
-		misfit   = "decode=example.org/wire.Parse does not fit this version of its package"
+		ownCodec   = "example.org/relay looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'encode=example.org/relay.CompressBlock'"
+		library    = "example.org/fast looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'decode=example.org/fast.Parse'"
+		staleEvent = "decode=example.org/wire.Parse does not fit this version of its package"
 	)
 	var (
-		decode = work{"decode", "parse", 1, 1, 4000}
-		hash   = work{"hash", "send", 1, 1, 4000}
-		box    = work{"alloc", "box", 1, 1, 24}
-		uneven = work{"alloc", "fill", 10.5, 1, 336}
-		header = work{"copy", "check", 1, 1, 80}
-		window = work{"alloc", "fill", 1, 1, 1 << 20}
+		decode     = work{"decode", "parse", 1, 1, 4000}
+		hash       = work{"hash", "send", 1, 1, 4000}
+		box        = work{"alloc", "box", 1, 1, 24}
+		uneven     = work{"alloc", "fill", 10.5, 1, 336}
+		smallCopy  = work{"copy", "check", 1, 1, 80}
+		largeAlloc = work{"alloc", "fill", 1, 1, 1 << 20}
 
 		recycling = pooled(handle(decode, work{"alloc", "box fill deliver", 0, 0, 0}))
 		leaking   = pooled(handle(decode, work{"alloc", "box fill deliver", 1, 1, 24}))
@@ -56,11 +56,11 @@ func TestWholeVerdicts(t *testing.T) {
 		"allocations: some only become steady":     {handle(decode, uneven), handle(decode, work{"alloc", "fill", 22, 22, 704})},
 		"allocations: more bytes in a library":     {handle(decode), handle(decode, work{"alloc", "fill", 3, 0, 4000})},
 		"allocations: a library makes most":        {handle(decode, box, uneven), handle(decode, box, uneven, work{"alloc", "box check", 2, 2, 48}, work{"alloc", "fill check", 63, 0, 2016})},
-		"order: a small copy, a large allocation":  {handle(decode), handle(decode, header, window)},
+		"order: a small copy, a large allocation":  {handle(decode), handle(decode, smallCopy, largeAlloc)},
 		"order: a large copy, a small allocation":  {handle(decode), handle(decode, box, work{"copy", "send", 1, 1, 4000})},
-		"order: both at one line":                  {handle(decode), handle(decode, work{"copy", "fill", 1, 1, 80}, window)},
-		"order: a hash stays first":                {handle(decode), handle(decode, hash, window)},
-		"order: savings":                           {handle(decode, header, window), handle(decode)},
+		"order: both at one line":                  {handle(decode), handle(decode, work{"copy", "fill", 1, 1, 80}, largeAlloc)},
+		"order: a hash stays first":                {handle(decode), handle(decode, hash, largeAlloc)},
+		"order: savings":                           {handle(decode, smallCopy, largeAlloc), handle(decode)},
 		"pool: a lost Put":                         {recycling, leaking},
 		"pool: a new Put":                          {leaking, recycling},
 		"pool: no edited caller":                   {handle(decode), pooled(handle(decode, box))},
@@ -76,7 +76,7 @@ func TestWholeVerdicts(t *testing.T) {
 		"untraced: the package of the named line":  {untraced(handle(hash), ownCodec), untraced(handle(hash, box), ownCodec)},
 		"untraced: a possible codec on both sides": {untraced(handle(decode), ownCodec, library), untraced(handle(decode), ownCodec, library)},
 		"untraced: a new possible codec":           {untraced(handle(decode)), untraced(handle(decode), library)},
-		"untraced: an event that does not fit":     {untraced(handle(decode), misfit), untraced(handle(decode), misfit)},
+		"untraced: an event that does not fit":     {untraced(handle(decode), staleEvent), untraced(handle(decode), staleEvent)},
 		"untraced: events of the own package":      {ownEvents, ownEvents},
 		"work that varies":                         {traceRuns("copy", map[string]string{"log run": "223"}), traceRuns("copy", map[string]string{"log run": "323"})},
 		"larger messages":                          {oneParse("Handle", 4000), oneParse("Handle", 8000)},

@@ -43,7 +43,7 @@ func regression(t *testing.T) Result {
 		}
 	}
 	after.Facts = slices.DeleteFunc(after.Facts, func(f verdict.Fact) bool { return f.Path == "baseline" && f.Site == "relay.on_recv" })
-	for _, r := range []*verdict.Record{&before, &after} { // fix the samples, so that each gets the same noise
+	for _, r := range []*verdict.Record{&before, &after} { // a fixed list of samples keeps the noise reproducible
 		r.Samples = nil
 		measured := benchData(t)
 		for _, run := range measured.Runs {
