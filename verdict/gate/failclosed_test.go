@@ -8,14 +8,14 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Each case would pass if one particular check in the gate were missing. Some budgets have a second limit that holds,
-// because a gate that examines nothing fails anyway.
+// Each case would wrongly exit with 0 if one check in the gate were missing. Some budgets add a passing limit, so that
+// the gate does not fail merely for having examined nothing.
 func TestWhatMustNotPass(t *testing.T) {
 	const (
 		header = "scenario,msgs,payload_profile,wall_ms,msg_per_s,ns_per_msg_p50,ns_per_msg_p99,decodes_per_msg," +
 			"hashes_per_msg,hashed_MB,decoded_MB,occupied_mem_delta_MB,gc_collections"
-		row   = "macro,1000,10kB,500,2000,100,200,6,5,50,60,1,3"
-		holds = "{metric: decodes/msg, max: 9}"
+		row     = "macro,1000,10kB,500,2000,100,200,6,5,50,60,1,3"
+		passing = "{metric: decodes/msg, max: 9}"
 	)
 	read := func(text string) *verdict.Record { return new(mustRead(t, text)) }
 	edited := func(edit func(*verdict.Record)) *verdict.Record {
@@ -59,23 +59,23 @@ func TestWhatMustNotPass(t *testing.T) {
 			want: verdict.ExitUnexamined,
 		},
 		"a count rises against another harness": {
-			budget: "limits: [" + holds + ", {metric: decodes/msg, change: 0%, optional: true}]",
+			budget: "limits: [" + passing + ", {metric: decodes/msg, change: 0%, optional: true}]",
 			run:    own,
 			base:   read(header + "\n" + strings.Replace(row, ",6,", ",4,", 1) + "\n"),
 			want:   verdict.ExitFailed,
 		},
 		"another implementation stands for the baseline path": {
-			budget: "limits: [" + holds + ", {path: baseline, metric: decodes/msg, max: 4}]",
+			budget: "limits: [" + passing + ", {path: baseline, metric: decodes/msg, max: 4}]",
 			run:    foreign, partial: true,
 			want: verdict.ExitFailed,
 		},
 		"another implementation has no nodes": {
-			budget: "limits: [" + holds + ", {path: baseline, node: receiver, metric: decodes/msg, max: 9}]",
+			budget: "limits: [" + passing + ", {path: baseline, node: receiver, metric: decodes/msg, max: 9}]",
 			run:    foreign,
 			want:   verdict.ExitUnexamined,
 		},
 		"our baseline path has lost its nodes": {
-			budget: "limits: [" + holds + ", {path: baseline, node: receiver, metric: decodes/msg, max: 9}]",
+			budget: "limits: [" + passing + ", {path: baseline, node: receiver, metric: decodes/msg, max: 9}]",
 			run:    own, partial: true,
 			want: verdict.ExitUnusable,
 		},
@@ -85,7 +85,7 @@ func TestWhatMustNotPass(t *testing.T) {
 			want:   verdict.ExitUnexamined,
 		},
 		"a time in the unit of go test is too long": {
-			budget: "limits: [" + holds + ", {metric: ns/op, max: 800, optional: true}]",
+			budget: "limits: [" + passing + ", {metric: ns/op, max: 800, optional: true}]",
 			run:    goTest,
 			want:   verdict.ExitFailed,
 		},
@@ -107,13 +107,13 @@ func TestWhatMustNotPass(t *testing.T) {
 			want:   verdict.ExitUnexamined,
 		},
 		"allocations rise on another machine": {
-			budget: "limits: [" + holds + ", {metric: B/op, change: 0%, optional: true}]",
+			budget: "limits: [" + passing + ", {metric: B/op, change: 0%, optional: true}]",
 			run:    read("cpu: x\nBenchmarkA 100 200 B/op 1 decodes/op\n"),
 			base:   read("cpu: y\nBenchmarkA 100 100 B/op 1 decodes/op\n"),
 			want:   verdict.ExitFailed,
 		},
 		"a limit for a trace meets none": {
-			budget: "limits: [" + holds + ", {metric: decodes/msg, traced: {count: 9, steady: 9, bytes: 9, size: 1}}]",
+			budget: "limits: [" + passing + ", {metric: decodes/msg, traced: {count: 9, steady: 9, bytes: 9, size: 1}}]",
 			run:    goTest,
 			want:   verdict.ExitUnusable,
 		},

@@ -122,7 +122,7 @@ func TestJudge(t *testing.T) {
 	for name, test := range map[string]struct {
 		limit  string
 		change func(run *verdict.Record)
-		base   func(base *verdict.Record) // nil: no base
+		base   func(base *verdict.Record) // edits the baseline; nil for no baseline
 		status Status                     // expected status of the worst result
 		code   int
 		cause  string
@@ -238,7 +238,6 @@ func TestCauseOfBytes(t *testing.T) {
 	}
 }
 
-// halve divides every sample of metric by 2.
 func halve(r *verdict.Record, metric string) {
 	for i := range r.Samples {
 		if r.Samples[i].Metric == metric {

@@ -45,8 +45,8 @@ func mustRead(t *testing.T, text string) verdict.Record {
 	return r
 }
 
-// exitCodes compares after with before in several ways (directly, by a lock and by budgets), and returns each exit
-// code. The entry "lock of both" instead says whether WriteLock accepts the two as runs of the same code.
+// exitCodes returns the exit code of each way to compare after with before: directly, by a lock and by budgets. The
+// extra entry "lock of both" is ExitOK if WriteLock accepts before and after as two runs of the same code.
 func exitCodes(t *testing.T, before, after handshake) map[string]int {
 	t.Helper()
 	base, run := mustRead(t, before.text()), mustRead(t, after.text())

@@ -71,8 +71,8 @@ func TestDroppedEvents(t *testing.T) {
 	}
 }
 
-// "from" records how the size of a message was determined. Ratchet must update it when it lowers a limit, or the limit
-// would judge differently from one that Init writes for the same run.
+// A limit's "from" field says how the message size was determined. Ratchet must update the field when it lowers the
+// limit, so that the limit behaves like one that Init writes for the same run.
 func TestRatchetKeepsTheSourceOfTheSize(t *testing.T) {
 	for _, test := range []struct{ traced, from, want string }{
 		{"{count: 2, steady: 2, bytes: 4000, size: 2000}", "", "{count: 1, steady: 1, bytes: 2000, size: 2000}"},
@@ -100,8 +100,8 @@ func TestRatchetKeepsTheSourceOfTheSize(t *testing.T) {
 	}
 }
 
-// The first budget took the message size from copies, and the run given to Ratchet takes it from a decode. A copy that
-// then grows tenfold must fail, and not be mistaken for a larger message.
+// The initial budget inferred the message size from copies, but the run given to Ratchet did not. After Ratchet, a
+// tenfold larger copy must fail, and not be excused as a larger message.
 func TestRatchetedLimitNoticesALargerCopy(t *testing.T) {
 	copying := func(bytes float64, from string) verdict.Record {
 		r := traceWith("")
