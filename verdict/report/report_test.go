@@ -60,7 +60,7 @@ func record(extraHash bool) verdict.Record {
 			}
 		}
 		for _, at := range []float64{50, 90, 99, 99.9, 100} {
-			for run := range 3 { // run 0 pools all runs for the curve; the table uses runs 1 and 2
+			for run := range 3 { // the chart uses run 0 (all runs combined); the table uses runs 1 and 2
 				r.Samples = append(r.Samples, verdict.Sample{Series: series, Metric: verdict.IntendedTime, Run: run, At: at, Value: at * float64(2-i) * float64(1+run) * 1e-4})
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// shapes are the dimensions in which a record can grow. entry returns the series, call site and metric for the item id.
+// shapes lists the ways in which a record can grow. entry maps a unique id to a series, a call site and a metric.
 var shapes = []struct {
 	name  string
 	entry func(id string) (verdict.Series, string, string)
@@ -57,7 +57,7 @@ func TestOutputGrowsLinearly(t *testing.T) {
 	}
 }
 
-// BenchmarkReport has the goal that ten times the input takes at most 15 times as long.
+// Ten times the input should take at most 15 times as long.
 func BenchmarkReport(b *testing.B) {
 	testutil.Slow(b)
 	for _, shape := range shapes {

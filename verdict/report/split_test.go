@@ -25,7 +25,8 @@ func meshRecord(micros map[string]float64) (r verdict.Record) {
 
 func TestSplitOfADelivery(t *testing.T) {
 	t.Parallel()
-	// Zerocopy is slower in a line topology than in the mesh, as noise can make it. No bar may get a negative width.
+	// The chart shows mesh time minus line-topology time as the cost of duplicates. Noise can make that negative, as
+	// for zerocopy here, but no bar may get a negative width.
 	p := Page{Run: meshRecord(map[string]float64{"zerocopy": 300, "zerocopy+line": 310, "raw": 1000, "raw+line": 200})}
 	var html, markdown strings.Builder
 	dir := t.TempDir()
