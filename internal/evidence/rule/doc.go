@@ -29,8 +29,8 @@
 // # Bytes in short runs
 //
 // A short run may only approximate the workload's mix of message sizes, and sites.csv does not record that mix. If
-// sites.csv is compared with a run of another length, a run of n messages can therefore add 300/n % to the tolerance
-// for bytes, unless n is a multiple of 100.
+// sites.csv is compared with a run of another length in another format, a run of n messages can therefore add 300/n %
+// to the tolerance for bytes, unless n is a multiple of 100. Between two sites.csv files, bytes are compared exactly.
 //
 // The lock of a bench.csv or of go test output allows 2 % more bytes than the largest of its runs. The lock of a CSV
 // also allows up to 500 B per message for the rounding of its run. It can still fail unchanged code if the publisher or
