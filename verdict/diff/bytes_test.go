@@ -52,7 +52,7 @@ func TestPublishedRowsMeetBaseline(t *testing.T) {
 	}
 }
 
-// A metric that vanishes fails the comparison. The exception is the time of a run's twin, an identical run that only
+// A metric that vanishes fails the comparison. One exception is the time of a run's twin, an identical run that only
 // measures noise.
 func TestOnlyTheTwinMayVanish(t *testing.T) {
 	for metric, want := range map[string]int{"A/A-time/msg": verdict.ExitOK, verdict.TwinTime: verdict.ExitOK, verdict.Missed: verdict.ExitFailed} {
