@@ -22,10 +22,11 @@ const (
 	nwakuBackoffSlack    = 4 * time.Second // a GRAFT is accepted this long before a backoff ends
 	nwakuScoreInterval   = 12 * time.Second
 	nwakuGossipThreshold = -100
-	nwakuMaxRequests     = 10 // most announced messages that are requested per heartbeat
+	nwakuMaxRequests     = 10 // limit on the announced messages that nwaku requests per heartbeat
 )
 
-// An nwakuPeer simulates nwaku as library.go describes it. Its only neighbour is the hub. It needs virtual time.
+// An nwakuPeer simulates nwaku as library.go describes it. Its only neighbour is the hub, the relay under test.
+// It needs virtual time.
 type nwakuPeer struct {
 	t         *testing.T
 	host, hub host.Host

@@ -10,7 +10,7 @@ import (
 )
 
 func TestReview(t *testing.T) {
-	// copies returns a lock in which benchmark A copies each message counts[0] times, B counts[1] times, and so on.
+	// copies returns a lock file in which benchmark A copies each message counts[0] times, B counts[1], and so on.
 	copies := func(counts ...int) verdict.Record {
 		if len(counts) == 0 {
 			return verdict.Record{}

@@ -378,9 +378,9 @@ func TestErrors(t *testing.T) {
 	if err := WritePictures(filepath.Join(t.TempDir(), "missing"), Page{Run: record(false)}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a missing folder gives %v", err)
 	}
-	closed, other := io.Pipe()
-	closed.Close()
-	if err := errors.Join(WriteHTML(other, regression()), WriteMarkdown(other, regression())); !errors.Is(err, io.ErrClosedPipe) || strings.Count(err.Error(), "report: ") != 2 {
+	r, w := io.Pipe()
+	r.Close()
+	if err := errors.Join(WriteHTML(w, regression()), WriteMarkdown(w, regression())); !errors.Is(err, io.ErrClosedPipe) || strings.Count(err.Error(), "report: ") != 2 {
 		t.Errorf("a closed pipe gives %v", err)
 	}
 }
