@@ -107,10 +107,11 @@ func newAnswer(p Page) answer {
 	if p.Diff != nil {
 		better, rises = a.addComparison(p.Diff)
 	}
+	a.addCriteria(p) // before the limits, because a criterion names a line of code and a limit only a figure
 	if p.Gate != nil {
 		a.addLimits(p)
 	}
-	a.addCriteriaAndRatios(p)
+	a.addRatios(p)
 	if len(a.Causes)+len(a.Failures) == 0 {
 		a.Causes = append(rises, better...)
 	} else {
@@ -191,20 +192,29 @@ func (a *answer) addLimits(p Page) {
 		a.Notes = append(a.Notes, finding{Text: note})
 	}
 	a.Limits = grid{Caption: "One row for each figure that a passing limit covers", Head: []string{"limit", "figure", "value", "allowed"}}
-	passingLimits := make(map[string]bool)
 	for _, r := range p.Gate.Results {
 		if r.Status == gate.Holds {
-			passingLimits[fmt.Sprint(r.File, r.Line)] = true
 			a.Limits.Rows = append(a.Limits.Rows, []string{r.Limit, r.Figure(), verdict.FormatValue(r.Metric, *r.Value), r.Allowed})
 		}
 	}
-	if len(passingLimits) > 0 {
-		a.Passed = plural.Of(len(passingLimits), "limit passes", "limits pass")
+	if n := countLimits(p.Gate, gate.Holds); n > 0 {
+		a.Passed = plural.Of(n, "limit passes", "limits pass")
 	}
 }
 
-// addCriteriaAndRatios adds the acceptance criteria and the ratios that do not pass.
-func (a *answer) addCriteriaAndRatios(p Page) {
+// countLimits returns the number of limits that have a result with the given status.
+func countLimits(gateReport *gate.Report, status gate.Status) int {
+	limits := make(map[string]bool)
+	for _, r := range gateReport.Results {
+		if r.Status == status {
+			limits[fmt.Sprint(r.File, r.Line)] = true
+		}
+	}
+	return len(limits)
+}
+
+// addCriteria adds the acceptance criteria that do not pass.
+func (a *answer) addCriteria(p Page) {
 	for _, c := range p.Run.Acceptance {
 		f := finding{Text: c.Outcome + ": " + c.Name, Lines: []string{c.Evidence}}
 		if c.Outcome == verdict.CriterionWarn || c.Outcome == verdict.CriterionFail {
@@ -216,6 +226,10 @@ func (a *answer) addCriteriaAndRatios(p Page) {
 			a.Notes = append(a.Notes, f)
 		}
 	}
+}
+
+// addRatios adds the ratios that do not pass.
+func (a *answer) addRatios(p Page) {
 	for _, r := range p.Ratios {
 		f := finding{Text: fmt.Sprintf("%s: %s of %s is %s, and the goal is %s", r.Outcome, r.Metric, r.Name, r.Interval(), r.Goal())}
 		if r.Outcome == verdict.RatioFail {
@@ -243,12 +257,12 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 		a.Class, a.Sign, a.Word = "fail", "✕", "Measurements are missing"
 	case p.Diff != nil && p.Diff.Exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "Worse "+than
+	case slices.ContainsFunc(p.Run.Acceptance, func(c verdict.Criterion) bool { return c.Outcome == verdict.CriterionFail }):
+		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
 	case p.Gate != nil && p.Gate.ExitCode() == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "A limit failed"
-	case verdict.RatioExitCode(p.Run, p.Ratios) == verdict.ExitFailed:
+	case exit == verdict.ExitFailed: // only the ratios are left
 		a.Class, a.Sign, a.Word = "fail", "✕", "A goal was missed"
-	case exit == verdict.ExitFailed:
-		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
 	case exit == verdict.ExitUnexamined && (a.Passed != "" || p.Diff != nil && p.Diff.Equal > 0 || len(p.Run.Acceptance) > 0):
 		a.Class, a.Sign, a.Word = "open", "?", "Not examined: "+p.unexaminedParts()
 	case exit == verdict.ExitUnexamined:
