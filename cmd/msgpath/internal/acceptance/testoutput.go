@@ -2,8 +2,8 @@ package acceptance
 
 import (
 	"errors"
-	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -30,24 +30,36 @@ func (o *testOutput) String() string {
 	return text.String()
 }
 
-// shownLinesPerEnd is how many lines are shown from each end of a long output. Both ends matter: the cause of a crash
-// comes before its stacks, and a failed assertion comes after its test's log.
-const shownLinesPerEnd = 30
+// statusLine matches the lines in which go test reports an outcome, as opposed to the messages of a test.
+var statusLine = regexp.MustCompile(`^\s*(--- FAIL: |FAIL\b|PASS$|exit status \d+$|$)`)
 
-// abridge replaces the middle of a long output with the name of a new temporary file that has the whole output.
-func abridge(output string) string {
-	lines := slices.Collect(strings.Lines(output))
-	omitted := len(lines) - 2*shownLinesPerEnd
-	if omitted <= 1 {
-		return output
+// maxMessageLength limits the characters of a test's message in the evidence, which a failure prints on one screen.
+const maxMessageLength = 200
+
+// firstMessage returns the first message of a test or its subtests as one line, or "" if it printed none. A message
+// includes the more deeply indented lines that follow it. If test is "", the message is the first of the package.
+func (o *testOutput) firstMessage(test string) string {
+	ofTest := testOutput{slices.DeleteFunc(slices.Clone(o.events), func(event testEvent) bool {
+		topLevelTest, _, _ := strings.Cut(event.Test, "/")
+		return test != "" && topLevelTest != test
+	})}
+	lines := strings.Split(ofTest.String(), "\n")
+	first := slices.IndexFunc(lines, func(line string) bool { return !statusLine.MatchString(line) })
+	if first < 0 {
+		return ""
 	}
-	name, err := saveToTempFile(output)
-	if err != nil {
-		return output
+	end := first + 1
+	for end < len(lines) && indentOf(lines[end]) > indentOf(lines[first]) {
+		end++
 	}
-	note := fmt.Sprintf("[%d more lines are in %s]\n", omitted, name)
-	return strings.Join(slices.Replace(lines, shownLinesPerEnd, shownLinesPerEnd+omitted, note), "")
+	message := []rune(strings.Join(strings.Fields(strings.Join(lines[first:end], " ")), " "))
+	if len(message) > maxMessageLength {
+		return string(message[:maxMessageLength]) + "…"
+	}
+	return string(message)
 }
+
+func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
 
 // saveToTempFile writes output to a new temporary file.
 func saveToTempFile(output string) (name string, err error) {

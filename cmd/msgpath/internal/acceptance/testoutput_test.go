@@ -1,16 +1,17 @@
 package acceptance
 
 import (
+	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/msgpath/msgpath/verdict"
 )
 
-func TestFailureShowsItsOutput(t *testing.T) {
+func TestFailureShowsItsFirstMessageAndKeepsItsOutput(t *testing.T) {
 	c := newCheckout(t)
+	t.Setenv("TMPDIR", t.TempDir())
 	const passes = "func TestPasses(t *testing.T) { t.Log(`irrelevant`) }\n"
 	for name, tests := range map[string]string{
 		"a subtest": `func TestBad(t *testing.T) { t.Run("good", TestPasses); t.Run("bad", func(t *testing.T) { t.Error("the cause") }) }`,
@@ -20,34 +21,34 @@ func TestFailureShowsItsOutput(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.write(t, "p/p_test.go", testFile(passes+tests))
-			var printed strings.Builder
-			expect(t, c.runTests(t.Context(), &printed, nil, []string{"./p"}), verdict.CriterionFail, "make race")
-			if got := printed.String(); !strings.Contains(got, "the cause") || strings.Contains(got, "irrelevant") {
-				t.Errorf("want the output of the failure, and of no test that passed:\n%s", got)
+			got := c.runTestsAndKeepOutput(t.Context(), io.Discard, []string{"./p"})
+			expect(t, got, verdict.CriterionFail, "the cause")
+			_, file, _ := strings.Cut(got.evidence, "; the whole output is in ")
+			saved, err := os.ReadFile(file)
+			if !strings.Contains(string(saved), "the cause") || strings.Contains(string(saved), "irrelevant") {
+				t.Errorf("want the output of the failure, and of no test that passed (%v):\n%s", err, saved)
 			}
 		})
 	}
 }
 
-func TestLongOutputIsKeptInAFile(t *testing.T) {
-	dir := t.TempDir()
-	t.Setenv("TMPDIR", dir)
-	head, tail := strings.Repeat("head\n", shownLinesPerEnd), strings.Repeat("tail\n", shownLinesPerEnd)
-	whole := head + strings.Repeat("middle\n", 500) + tail
-	got := abridge(whole)
-	files, err := filepath.Glob(filepath.Join(dir, "*"))
-	if len(files) != 1 {
-		t.Fatalf("files %q, want one (%v)", files, err)
-	}
-	if want := head + "[500 more lines are in " + files[0] + "]\n" + tail; got != want {
-		t.Errorf("got:\n%swant:\n%s", got, want)
-	}
-	if saved, err := os.ReadFile(files[0]); string(saved) != whole {
-		t.Errorf("the file has %d of %d bytes (%v)", len(saved), len(whole), err)
-	}
-
-	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
-	if abridge(whole) != whole {
-		t.Error("lines were left out although no file has them")
+func TestFirstMessage(t *testing.T) {
+	output := testOutput{[]testEvent{
+		{Test: "TestBadToo", Output: "    p_test.go:1: another test\n"},
+		{Test: "TestBad/sub", Output: "    p_test.go:2: got:\n"},
+		{Test: "TestBad/sub", Output: "        one line\n"},
+		{Test: "TestBad/sub", Output: "    p_test.go:3: the second message\n"},
+		{Test: "TestSilent", Output: "--- FAIL: TestSilent (0.00s)\n"},
+		{Test: "TestLong", Output: strings.Repeat("é", 10*maxMessageLength) + "\n"},
+	}}
+	for test, want := range map[string]string{
+		"":           "p_test.go:1: another test",
+		"TestBad":    "p_test.go:2: got: one line",
+		"TestSilent": "",
+		"TestLong":   strings.Repeat("é", maxMessageLength) + "…",
+	} {
+		if got := output.firstMessage(test); got != want {
+			t.Errorf("%q: got %q, want %q", test, got, want)
+		}
 	}
 }

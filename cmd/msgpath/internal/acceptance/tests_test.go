@@ -22,6 +22,8 @@ func TestRunTests(t *testing.T) {
 	c := newCheckout(t)
 	c.write(t, "first/p_test.go", testFile(goodTest))
 	c.write(t, "p/p.go", "package p")
+	t.Setenv("TMPDIR", t.TempDir()) // for the output of the failures
+	t.Setenv("RAPID_SEED", "")
 	// Neither the user's flags nor those of make check change which tests run.
 	t.Setenv("GOFLAGS", "-tags=msgpathcounters -run=TestGood -skip=TestBad")
 	t.Setenv("MSGPATH_SLOW_TESTS", "1")
@@ -29,7 +31,8 @@ func TestRunTests(t *testing.T) {
 	const failed = verdict.CriterionFail
 	for _, tt := range []struct{ name, tests, outcome, evidence string }{
 		{
-			"only short tests", `func TestShort(t *testing.T) { if !testing.Short() || os.Getenv("MSGPATH_SLOW_TESTS") != "" { t.Fail() } }`,
+			"only short tests, with a fixed seed",
+			`func TestShort(t *testing.T) { if !testing.Short() || os.Getenv("MSGPATH_SLOW_TESTS") != "" || os.Getenv("RAPID_SEED") != "1" { t.Fail() } }`,
 			verdict.CriterionPass, "2 tests passed in the production build of ./first, ./p/...; make test has the rest, such as those of ./node",
 		},
 		{
@@ -42,7 +45,7 @@ func TestRunTests(t *testing.T) {
 		},
 		{
 			"a crash", goodTest + `func TestStuck(t *testing.T) { go panic("test timed out"); select {} }`,
-			failed, "./p: TestStuck did not finish, as after a deadlock or a crash; to repeat it run go test -short -count=1 ./p -timeout 1m -run 'TestStuck'",
+			failed, "./p: TestStuck did not finish, as after a deadlock or a crash: panic: test timed out; to repeat it run go test -short -count=1 ./p -timeout 1m -run 'TestStuck'",
 		},
 		{"a leak", goodTest + `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }`, failed, "./p failed outside its tests"},
 		{"only skips", `func TestSkipped(t *testing.T) { t.Skip() }`, failed, "./p: no test passed"},
@@ -50,7 +53,7 @@ func TestRunTests(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c.write(t, "p/p_test.go", testFile(tt.tests))
-			expect(t, c.runTests(t.Context(), io.Discard, nil, []string{"./first", "./p/..."}), tt.outcome, tt.evidence)
+			expect(t, c.runTestsAndKeepOutput(t.Context(), io.Discard, []string{"./first", "./p/..."}), tt.outcome, tt.evidence)
 		})
 	}
 }
@@ -60,12 +63,13 @@ func TestPackagesWithoutTestsFail(t *testing.T) {
 	c.write(t, "p/p_test.go", testFile(goodTest))
 	c.write(t, "p/inner/inner.go", "package inner")
 	c.write(t, "empty/README", "")
+	t.Setenv("TMPDIR", t.TempDir()) // for the output of the failures
 	for pattern, evidence := range map[string]string{
 		"./p/...":     "./p/inner: no test passed",
 		"./empty/...": "./empty: no test passed",
 		"./missing":   "missing: directory not found",
 	} {
-		expect(t, c.runTests(t.Context(), io.Discard, nil, []string{"./p", pattern}), verdict.CriterionFail, evidence)
+		expect(t, c.runTestsAndKeepOutput(t.Context(), io.Discard, []string{"./p", pattern}), verdict.CriterionFail, evidence)
 	}
 }
 
@@ -78,7 +82,7 @@ func TestOnlyChangedPackagesAreTestedAgain(t *testing.T) {
 		c.write(t, name+"/p_test.go", testFile(`func TestMark(t *testing.T) { os.CreateTemp(os.Getenv("MARKS"), "`+name+`") }`))
 	}
 	test := func() {
-		expect(t, c.runTests(t.Context(), io.Discard, nil, []string{"./edited", "./unchanged"}), verdict.CriterionPass, "2 tests passed")
+		expect(t, c.runTestsAndKeepOutput(t.Context(), io.Discard, []string{"./edited", "./unchanged"}), verdict.CriterionPass, "2 tests passed")
 	}
 	test()
 	c.write(t, "edited/p.go", "package p\nfunc init() { println() }")
