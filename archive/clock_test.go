@@ -195,7 +195,7 @@ func TestReadyEndsWithAWait(t *testing.T) {
 					t.Errorf("after 9 s: %v", err)
 				}
 				time.Sleep(2 * time.Second)
-				if err := a.Ready(); err == nil || !strings.Contains(err.Error(), "waits for 11s") {
+				if err := a.Ready(); err == nil || !strings.Contains(err.Error(), "waiting to be stored for 11s") {
 					t.Errorf("after 11 s: got error %v, want it to say how long a message waits", err)
 				}
 				release <- struct{}{} // unblock one call; the remaining messages keep waiting

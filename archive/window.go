@@ -16,14 +16,15 @@ func (a *Archive) checkTimestamp(r Row, arrival message.Arrival, isRestore bool)
 		case !isRestore && r.Message.Timestamp == nil:
 			return fmt.Errorf("%w: the message has none", ErrTimestamp)
 		case ahead > window, !isRestore && ahead < -window:
-			return fmt.Errorf("%w: %v from its arrival, want at most %v", ErrTimestamp, ahead, window)
+			return fmt.Errorf("%w: it differs from the arrival time by %v, and the archive window is %v",
+				ErrTimestamp, ahead, window)
 		}
 	}
 	if !isRestore {
 		return nil
 	}
 	if oldest := a.Oldest(); r.Key.Compare(oldest) < 0 {
-		return fmt.Errorf("%w: retention keeps what is from %d or later", ErrTimestamp, oldest.Timestamp)
+		return fmt.Errorf("%w: before the retention cutoff %d", ErrTimestamp, oldest.Timestamp)
 	}
 	return nil
 }

@@ -137,7 +137,7 @@ func (t *byHand) handle(ctx context.Context, received *pubsub.Message) error {
 	now := time.Now()
 	number, ok := t.batch.Load().number(m)
 	if !ok {
-		return errors.New("bench: a message that is none of the run's")
+		return errors.New("bench: received a message that this run did not publish")
 	}
 	t.delivered <- Delivery{Index: number, At: now, Committed: now}
 	return nil
@@ -184,7 +184,7 @@ func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
 		}
 		sum := sha256.Sum256(data)
 		if !t.sentHashes[sum] || topic != PubsubTopic {
-			return 0, fmt.Errorf("database: a row is of no message of the run: altered")
+			return 0, fmt.Errorf("database: a row was altered: it matches no published message")
 		}
 		if seen[sum] || !bytes.Equal(id, sum[:]) {
 			return 0, fmt.Errorf("database: message %x is there twice or under another hash", sum)

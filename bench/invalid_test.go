@@ -145,7 +145,7 @@ func TestEachStepCanInvalidateARun(t *testing.T) {
 		"close":        {scripted{failsAt: "Close 1"}, "Close 1"},
 		"again":        {scripted{deliveries: map[int][]int{9: {9, 9}}}, "message 9 was delivered again after the run"},
 		"last-account": {scripted{failsAt: "Nodes 3"}, "Nodes 3"},
-		"not-stopped":  {scripted{onClose: func(s *scripted) { s.delivered++ }}, "node N went on after the run"},
+		"not-stopped":  {scripted{onClose: func(s *scripted) { s.delivered++ }}, "node N changed its counts"},
 
 		"closed-in-close":   {target: scripted{onClose: func(s *scripted) { close(s.out) }}},
 		"closed-in-warm-up": {scripted{closesAt: "Publish 1", deliveries: map[int][]int{10: nil}}, errClosedEarly.Error()},

@@ -20,8 +20,9 @@ const (
 	testWindow = 20 * time.Second
 
 	logWrong     = "clock is wrong, the archive refuses all messages"
-	logUndecided = "archive refuses all messages for their timestamps; check the clocks of this node and the publishers"
-	logRecovered = "clock no longer keeps the node from being ready"
+	logUndecided = "the latest messages from peers had timestamps outside the archive window; " +
+		"check the clocks of this node and the publishers"
+	logRecovered = "clock is no longer considered wrong"
 )
 
 // aheadBy returns message i with a timestamp that is ahead of now.

@@ -174,7 +174,7 @@ func TestFileThatIsNotTheNodesOwn(t *testing.T) {
 	}
 	first := run(t, o)
 	publish(t, first, shard0, 0, 1)
-	requireRefused(o, fmt.Sprintf("process %d uses it", os.Getpid()))
+	requireRefused(o, fmt.Sprintf("in use by process %d", os.Getpid()))
 	first.stop(t)
 	other := o
 	other.Relay.Hash = message.WakuSHA256

@@ -13,7 +13,7 @@ import (
 // so that a slow stage survives a few bad messages.
 const failureTimeout = 20 * time.Second
 
-var errGivenUp = errors.New("a stage was given up, because it has only failed while the relay was stopping")
+var errGivenUp = errors.New("stage skipped: it kept failing while the relay was stopping")
 
 // giveUpOnFailing wraps stages. Once stopping returns true, a stage that has spent failureTimeout on consecutive errors
 // is not called again. Otherwise a stage whose service is down would time out on each queued message.

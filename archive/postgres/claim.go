@@ -109,7 +109,8 @@ func (c *claim) start(ctx context.Context) error {
 		return err
 	}
 	if len(rivals) > 0 {
-		c.options.Logger.Info("archive retention waits a moment for a node with another retention, which did not stop in order",
+		c.options.Logger.Info("archive retention is delayed: "+
+			"a node with different retention flags did not shut down cleanly",
 			"node", rivals[0].nodeName, "retention", retentionFlags(rivals[0].retention))
 	}
 	ctx, c.stopRenewing = context.WithCancel(context.WithoutCancel(ctx))

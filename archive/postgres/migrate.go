@@ -88,7 +88,8 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 			return err
 		}
 	} else if version < latestSchema {
-		o.Logger.Info("archive builds its index by content topic, once the server's older transactions have ended", "to", latestSchema)
+		o.Logger.Info("building the archive's content topic index; this waits for older transactions on the server",
+			"to", latestSchema)
 	}
 	applied, err := p.Up(ctx)
 	// 42501 is insufficient_privilege.

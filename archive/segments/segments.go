@@ -331,7 +331,7 @@ func (d *Dir) Read(p Place) ([]byte, error) {
 		return nil, fmt.Errorf("segments: read: %w", err)
 	}
 	if p.Offset < 0 || p.Length < 0 || p.Length > info.Size() || p.Offset > info.Size()-p.Length {
-		return nil, fmt.Errorf("segments: read %s: %w: %d bytes at %d are not in its %d",
+		return nil, fmt.Errorf("segments: read %s: %w: %d bytes at offset %d lie outside the file of %d bytes",
 			f.Name(), ErrDamaged, p.Length, p.Offset, info.Size())
 	}
 	payload := make([]byte, p.Length)
@@ -339,7 +339,7 @@ func (d *Dir) Read(p Place) ([]byte, error) {
 		return nil, fmt.Errorf("segments: read: %w", err)
 	}
 	if Checksum(payload) != p.Checksum {
-		return nil, fmt.Errorf("segments: read %s: %w: %d bytes at %d have another checksum",
+		return nil, fmt.Errorf("segments: read %s: %w: checksum mismatch in %d bytes at offset %d",
 			f.Name(), ErrDamaged, p.Length, p.Offset)
 	}
 	return payload, nil

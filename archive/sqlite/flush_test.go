@@ -146,7 +146,7 @@ func TestCheckpointOfALogInUse(t *testing.T) {
 	reader := beginReader(t, d)
 	mustInsert(t, d, rows[1:])
 	if err := d.Checkpoint(t.Context()); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("checkpoint: %v, want that the log is in use", err)
+		t.Errorf("checkpoint: %v, want that the WAL is in use", err)
 	}
 	if err := d.flush(t.Context(), "PASSIVE"); err != nil {
 		t.Errorf("flush: %v", err)

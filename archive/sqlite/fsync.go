@@ -45,7 +45,7 @@ func (d *Database) fsync(ctx context.Context) error {
 	}
 	f.finish(err)
 	if err != nil {
-		d.options.Logger.Error("archive cannot fsync or checkpoint, and tries again", "error", err)
+		d.options.Logger.Error("archive fsync or checkpoint failed; retrying", "error", err)
 		d.startTimer()
 	}
 	return err

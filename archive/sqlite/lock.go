@@ -19,7 +19,8 @@ var (
 type inUseError struct{ process string }
 
 func (e inUseError) Error() string {
-	return fmt.Sprintf("process %s uses it: a file is the archive of one node, a PostgreSQL database can be shared", e.process)
+	return fmt.Sprintf("in use by process %s: give each node its own SQLite file, or share a PostgreSQL database",
+		e.process)
 }
 
 // tryLock locks f, or returns an inUseError.

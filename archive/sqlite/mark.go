@@ -207,7 +207,7 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 
 	// The marks are inconclusive, for example in a log without page 1 that an earlier release wrote. So treat the
 	// log as foreign if the file fails an integrity check with the log, and passes it without the log.
-	logger.Info("archive reads its whole file to check that the log beside it is its own", "file", file)
+	logger.Info("reading the whole archive file to check that the WAL belongs to it", "file", file)
 	intactWithLog, err := isIntact(ctx, file, readOnlyPool)
 	if intactWithLog || err != nil {
 		return false, err

@@ -102,7 +102,7 @@ func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	start := time.Now()
 	if from < topicIndexSchema {
-		d.options.Logger.Info("archive builds its index by content topic", "from", from, "to", latestSchema)
+		d.options.Logger.Info("building the archive's content topic index", "from", from, "to", latestSchema)
 	}
 	migrate := func() error { return d.migrateToLatest(ctx) }
 	err := d.withTempDir(migrate)
@@ -118,7 +118,7 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 		return fmt.Errorf("migrate from version %d: %w", from, withRemedy(err))
 	}
 	if from < topicIndexSchema {
-		d.options.Logger.Info("archive has built its index by content topic", "took", time.Since(start))
+		d.options.Logger.Info("built the archive's content topic index", "took", time.Since(start))
 	}
 	return nil
 }

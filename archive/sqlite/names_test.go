@@ -98,7 +98,8 @@ func TestExclusive(t *testing.T) {
 	o := Options{Exclusive: true}
 	mustLink(t, name, name+".link")
 	d := openFile(t, o, name)
-	if _, err := o.Open(t.Context(), name+".link"); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d uses it", os.Getpid())) {
+	inUse := fmt.Sprintf("in use by process %d", os.Getpid())
+	if _, err := o.Open(t.Context(), name+".link"); err == nil || !strings.Contains(err.Error(), inUse) {
 		t.Errorf("a second time: %v", err)
 	}
 	mustInsert(t, openFile(t, Options{}, name), tinyRows(1))

@@ -53,7 +53,7 @@ func (o *output) requireGoals(runs []inbox.Baseline) error {
 		}
 	}
 	if !hasGoals {
-		return errors.New("--strict: the results have no speedup goals; those of bench inbox have")
+		return errors.New("--strict: the results have no speedup goals; only bench inbox sets them")
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ type traceReportCommand struct {
 	Chains bool     `help:"Print the call stacks too, and leave nothing out."`
 	JSON   bool     `xor:"format" help:"Print the result in JSON, as msgpath schema describes it."`
 	Bench  bool     `xor:"format" help:"Print Go benchmark lines, for benchstat."`
-	HTML   string   `placeholder:"FILE" help:"Write a page too."`
+	HTML   string   `placeholder:"FILE" help:"Also write an HTML report to this file."`
 	Pprof  string   `placeholder:"FILE" help:"Write counts and bytes by call stack too, for go tool pprof."`
 }
 

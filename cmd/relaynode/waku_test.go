@@ -77,9 +77,9 @@ func TestWakuFlagsRefused(t *testing.T) {
 		"W --routing=trees":                    `--routing: "trees" would let peers link the messages of one publisher`,
 		"--routing=tree":                       `want gossipsub or trees`,
 		"W --filter --no-filter":               "--filter and --no-filter: give one",
-		"W --no-relay --shards=1":              "--shards and --no-relay: that needs the relay",
-		"W --no-relay --archive=memory --sync": "--sync and --no-relay: that needs the relay",
-		"W --no-relay --record=x":              "--record and --no-relay: that needs the relay",
+		"W --no-relay --shards=1":              "--shards cannot be used with --no-relay",
+		"W --no-relay --archive=memory --sync": "--sync cannot be used with --no-relay",
+		"W --no-relay --record=x":              "--record cannot be used with --no-relay",
 		"W --no-relay --peer-rate=5":           "--peer-rate does not apply to --no-relay",
 	} {
 		_, err := configure(new(flags), strings.Fields(strings.Replace(args, "W ", "--network=waku ", 1)), io.Discard, io.Discard)

@@ -203,7 +203,8 @@ func (s *savepointTx) Begin(ctx context.Context) (pgx.Tx, error) {
 // handlerTx is a transaction that the handler cannot commit or roll back.
 type handlerTx struct{ pgx.Tx }
 
-var errHandlerCannotEndTx = errors.New("postgres: a handler's transaction ends when the handler has returned")
+var errHandlerCannotEndTx = errors.New(
+	"postgres: a handler must not commit or roll back its transaction: the worker does that")
 
 // Commit returns an error, because the worker commits the handler's writes together with the message's completion.
 func (handlerTx) Commit(context.Context) error { return errHandlerCannotEndTx }

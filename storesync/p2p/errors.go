@@ -12,15 +12,17 @@ var (
 	// for Options.RefusalTTL. After any other error the peer is asked again.
 	ErrRefused = errors.New("message refused")
 
-	ErrDeclined = errors.New("peer declined the session")     // the error includes the peer's reason
-	ErrFault    = errors.New("peer broke the protocol")       // its sessions are then declined for Options.ShunTime
-	ErrBusy     = errors.New("a session with the peer is on") // a session that this node began is still running
-	ErrClosed   = errors.New("closed")                        // Run has ended, or Close was called
+	ErrDeclined = errors.New("peer declined the session") // the error includes the peer's reason
+	ErrFault    = errors.New("peer broke the protocol")   // its sessions are then declined for Options.ShunTime
+	ErrClosed   = errors.New("closed")                    // Run has ended, or Close was called
+
+	// ErrBusy means that a session that this node began is still running.
+	ErrBusy = errors.New("a session with the peer is already in progress")
 )
 
 var (
 	errSessionTimeout = errors.New("session took too long")
-	errReplaced       = errors.New("another peer got the place")
+	errReplaced       = errors.New("session evicted to make room for another peer")
 	errForeignTopic   = fmt.Errorf("%w: its topic is not compared", ErrRefused)
 	errUnasked        = fmt.Errorf("%w: unasked message", ErrFault)
 	errWrongMessage   = fmt.Errorf("%w: another message than was asked for", ErrFault)

@@ -179,7 +179,7 @@ func (s *Service) drainExchanges() {
 func (s *Service) announceShards(ctx context.Context) (announced []uint16) {
 	announced = s.opts.Shards()
 	if _, numShards := (info{cluster: uint64(s.opts.Cluster), shards: announced}).encode(); numShards < len(announced) {
-		s.opts.Logger.Warn("metadata names only the lowest shards: nwaku reads no more",
+		s.opts.Logger.Warn("metadata lists only the lowest shards, to fit nwaku's size limit",
 			"shards", len(announced), "named", numShards)
 	}
 	for _, p := range s.host.Network().Peers() {

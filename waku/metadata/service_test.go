@@ -283,7 +283,7 @@ func TestManyShardsFitNwaku(t *testing.T) {
 	log := make(p2ptest.Log, 16)
 	own, other := p2ptest.Host(t), p2ptest.Host(t)
 	s := start(t, own, metadata.Options{Cluster: 3, Shards: fixed(all...), Logger: slog.New(log)})
-	log.Await(t, "metadata names only the lowest shards: nwaku reads no more")
+	log.Await(t, "metadata lists only the lowest shards, to fit nwaku's size limit")
 	p2ptest.Connect(t, other, own)
 	got, err := ask(t, other, own, frame(slices.Concat(request, []byte{packed}, frame(list))))
 	if err != nil || len(want) > 1024 || !bytes.Equal(got, frame(want)) {

@@ -144,7 +144,7 @@ func (w *Watch) startOrExtendSuspicion() {
 // endSuspicion is called with w.mu held.
 func (w *Watch) endSuspicion(reason string) {
 	if w.suspicion != nil && w.suspicion.skew.Wrong() {
-		w.logger.Info("clock no longer keeps the node from being ready", "reason", reason)
+		w.logger.Info("clock is no longer considered wrong", "reason", reason)
 	}
 	w.suspicion = nil
 	w.hasSuspicion.Store(false)
@@ -215,9 +215,10 @@ func (w *Watch) recordAnswers(s *suspicion, skew Skew) {
 		w.logger.Error("clock is wrong, the archive refuses all messages", "ahead", skew.Ahead.Round(time.Second),
 			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Witnesses)
 	case !skew.Wrong() && previous.Wrong():
-		w.logger.Info("clock no longer keeps the node from being ready", "reason", "too few peers disagree with it")
+		w.logger.Info("clock is no longer considered wrong", "reason", "too few peers disagree with it")
 	case !skew.Wrong() && isFirst:
-		w.logger.Warn("archive refuses all messages for their timestamps; check the clocks of this node and the publishers",
+		w.logger.Warn("the latest messages from peers had timestamps outside the archive window; "+
+			"check the clocks of this node and the publishers",
 			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Witnesses)
 	}
 }

@@ -82,7 +82,7 @@ type filterCriterion struct {
 
 func (s *Server) filterSubscribers(w http.ResponseWriter, _ *http.Request) error {
 	if s.node.Filter() == nil {
-		return errorf(http.StatusBadRequest, "the node is no filter server")
+		return errorf(http.StatusBadRequest, "filter is not enabled on this node")
 	}
 	all := []filterSubscriber{}
 	for _, sub := range s.node.Filter().Subscriptions() { // ordered by peer
