@@ -19,13 +19,13 @@
 //
 //   - put a field of type Set or Site first in a struct, never last: Go pads a
 //     trailing field of no size so that its address stays inside the object;
-//
 //   - guard each call with "if counters.Enabled"; an unguarded call can leave a
 //     nil check or reorder nearby instructions;
+//   - declare each Site once, in a package-level variable.
 //
-//   - declare each Site once, in a package-level variable:
+// Such a declaration looks like this:
 //
-//     var siteValidator = counters.NewSite("relay.validator")
+//	var siteValidator = counters.NewSite("relay.validator")
 //
 // In a build without the tag, there are no counts and [Load] returns nil.
 // Report the counts of such a build as "n/a", never as 0.

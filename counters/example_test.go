@@ -11,17 +11,23 @@ var siteExample = counters.NewSite("example.handler")
 func Example() {
 	node := counters.New()
 	before := counters.Load(node)
+
+	// Count next to the work.
 	if counters.Enabled {
 		counters.Decode(node, siteExample, 65_000)
 		counters.Hash(node, siteExample, 64_960)
 	}
 
-	// A build without the tag msgpathcounters has no counts: say "n/a", not 0.
-	got := "n/a"
-	if counters.Enabled {
-		total := counters.Total(counters.Since(before, counters.Load(node)))
-		got = fmt.Sprintf("%d decode, %d hash", total.Decodes, total.Hashes)
+	if !counters.Enabled {
+		fmt.Println("n/a") // a build without counters must not report 0
+		return
 	}
-	fmt.Println("as expected:", got == "1 decode, 1 hash" || got == "n/a" && !counters.Enabled)
-	// Output: as expected: true
+	total := counters.Total(counters.Since(before, counters.Load(node)))
+	fmt.Printf("decodes: %d (%d bytes)\n", total.Decodes, total.DecodedBytes)
+	fmt.Printf("hashes: %d (%d bytes)\n", total.Hashes, total.HashedBytes)
+
+	// With the build tag msgpathcounters, this prints:
+	//
+	//	decodes: 1 (65000 bytes)
+	//	hashes: 1 (64960 bytes)
 }
