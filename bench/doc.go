@@ -13,13 +13,17 @@
 // without a network; in "macro" one node publishes and another, over loopback TCP, archives,
 // syncs and delivers; in "mesh" many nodes publish round-robin and receive duplicates. All run the
 // nodes of package node, put together as in production. A path is the variant of the code that the nodes run.
-// The path "raw" is bare gossipsub with the same options.
+// The paths "baseline", "envelope" and "zerocopy" are the values of [relay.Path], and each shares more decodes and
+// hashes than the one before. The path "raw" is bare gossipsub. It has the relay's gossip id, mesh parameters and queue
+// lengths, but lacks two tuned settings: the higher IDONTWANT threshold, and a host that combines writes.
 //
 // In a mesh the number of duplicates depends on timing, so its figures are noisy. They are given per delivery, which is
 // one message at one node. The scenario also runs a line, such as "zerocopy+line": the same number of nodes in a
 // chain. A line has no duplicates, so it gives exact counts, and what the first copy of a message costs a node.
 //
 // Messages are generated, or come from a [Corpus] that a node has recorded.
+//
+// # Method
 //
 // Counts are exact, and may be compared across sessions and machines. Times may be compared within one session. With
 // Options.Worker, the runs that are compared are processes that take turns, one slice of a few milliseconds at a time.
