@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/csv"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -130,15 +131,34 @@ func TestReadmeShowsBaselineCSV(t *testing.T) {
 	golden.Equal(t, "../../README.md", []byte(strings.Replace(readme, block[0], want+"```", 1)))
 }
 
-// baselineCSV returns the bench.csv of the committed baseline.
-func baselineCSV(t *testing.T) (header []string, rows [][]string) {
+// shownMachine is the README's sentence on the machine that measured its table.
+var shownMachine = regexp.MustCompile(`runs on \d+ cores \(.*?\)\. `)
+
+func TestReadmeShowsBaselineMachine(t *testing.T) {
+	readme := readPage(t, "README.md")
+	if !shownMachine.MatchString(readme) {
+		t.Fatal("the README does not name the machine of its table")
+	}
+	machine := committedBaseline(t).Environment
+	want := fmt.Sprintf("runs on %s cores (%s). ", machine["cores"], machine["cpu"])
+	golden.Equal(t, "../../README.md", []byte(shownMachine.ReplaceAllLiteralString(readme, want)))
+}
+
+// committedBaseline returns the record behind docs/baseline.md and the README's table.
+func committedBaseline(t *testing.T) verdict.Record {
 	t.Helper()
 	baseline, err := readRuns([]string{"../../docs/benchmarks/baseline.json"})
 	if err != nil {
 		t.Fatal(err)
 	}
+	return baseline
+}
+
+// baselineCSV returns the bench.csv of the committed baseline.
+func baselineCSV(t *testing.T) (header []string, rows [][]string) {
+	t.Helper()
 	var text bytes.Buffer
-	if err := verdict.WriteCSV(&text, baseline); err != nil {
+	if err := verdict.WriteCSV(&text, committedBaseline(t)); err != nil {
 		t.Fatal(err)
 	}
 	table, err := csv.NewReader(&text).ReadAll()
