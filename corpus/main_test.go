@@ -11,8 +11,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// encoded returns a whole file of records.
-func encoded(t testing.TB, records ...Record) []byte {
+// encode returns a complete corpus file that holds records.
+func encode(t testing.TB, records ...Record) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	e := encoder{w: &b}
@@ -45,12 +45,12 @@ func read(data []byte) (records []Record, err error) {
 	return records, nil
 }
 
-// at returns a record that arrived a number of ns after the epoch.
-func at(ns int64, message string) Record {
+// record returns a record that arrived ns nanoseconds after the epoch.
+func record(ns int64, message string) Record {
 	return Record{At: time.Unix(0, ns), Topic: "/waku/2/rs/0/0", Message: []byte(message)}
 }
 
-// few are records of some sizes, of which the length of one takes two bytes.
-func few() []Record {
-	return []Record{at(5, "one"), at(4, ""), {At: time.Unix(-1, 0), Message: []byte(strings.Repeat("x", 150))}}
+// samples returns records of different sizes. The last needs a length prefix of two bytes.
+func samples() []Record {
+	return []Record{record(5, "one"), record(4, ""), {At: time.Unix(-1, 0), Message: []byte(strings.Repeat("x", 150))}}
 }

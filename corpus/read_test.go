@@ -26,7 +26,7 @@ func TestRoundTrip(t *testing.T) {
 				Message: rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(rt, "message"),
 			}
 		})).Draw(rt, "records")
-		data := encoded(t, want...)
+		data := encode(t, want...)
 		size := int64(len(header) + endMarkSize)
 		for _, r := range want {
 			size += r.size()
@@ -46,15 +46,14 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// TestFormat: files of this version stay as they are.
-func TestFormat(t *testing.T) { golden.Equal(t, "testdata/few.corpus", encoded(t, few()...)) }
+func TestFormat(t *testing.T) { golden.Equal(t, "testdata/few.corpus", encode(t, samples()...)) }
 
 // TestTruncated cuts a file at every byte, also between records and before the end
 // mark.
 func TestTruncated(t *testing.T) {
-	data := encoded(t, few()...)
-	starts := []int64{int64(len(header))} // of records and of the end mark
-	for i, r := range few() {
+	data := encode(t, samples()...)
+	starts := []int64{int64(len(header))} // offsets of the records and the end mark
+	for i, r := range samples() {
 		starts = append(starts, starts[i]+r.size())
 	}
 	for n := range data {
@@ -64,13 +63,13 @@ func TestTruncated(t *testing.T) {
 		}
 		where := "offset 0x0: header"
 		if n >= len(header) {
-			whole := 0
-			for whole+1 < len(starts) && starts[whole+1] <= int64(n) {
-				whole++
+			complete := 0
+			for complete+1 < len(starts) && starts[complete+1] <= int64(n) {
+				complete++
 			}
-			where = fmt.Sprintf("record %d at offset %#x:", whole+1, starts[whole])
-			if len(got) != whole {
-				t.Errorf("cut at %d: %d records, want %d", n, len(got), whole)
+			where = fmt.Sprintf("record %d at offset %#x:", complete+1, starts[complete])
+			if len(got) != complete {
+				t.Errorf("cut at %d: %d records, want %d", n, len(got), complete)
 			}
 		}
 		if !strings.HasPrefix(err.Error(), "corpus: read FILE: "+where) {
@@ -83,9 +82,8 @@ func TestTruncated(t *testing.T) {
 	}
 }
 
-// TestDamaged changes every bit of a file.
 func TestDamaged(t *testing.T) {
-	data := encoded(t, few()...)
+	data := encode(t, samples()...)
 	for i := range data {
 		for bit := range 8 {
 			bad := bytes.Clone(data)
@@ -97,11 +95,9 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-// TestRecordsOutOfPlace: records that are whole each and do not follow each other
-// are found.
 func TestRecordsOutOfPlace(t *testing.T) {
-	a, b := at(1, "first"), at(2, "other")
-	data := encoded(t, a, b)
+	a, b := record(1, "first"), record(2, "other")
+	data := encode(t, a, b)
 	begin, size := int64(len(header)), a.size()
 	first, second, end := data[begin:begin+size], data[begin+size:begin+2*size], data[begin+2*size:]
 	for _, tt := range []struct {
@@ -124,13 +120,13 @@ func TestRecordsOutOfPlace(t *testing.T) {
 func TestForeign(t *testing.T) {
 	var zipped bytes.Buffer
 	z := gzip.NewWriter(&zipped)
-	if _, err := z.Write(encoded(t, few()...)); err != nil {
+	if _, err := z.Write(encode(t, samples()...)); err != nil {
 		t.Fatal(err)
 	}
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
-	whole := encoded(t, at(1, "x"))
+	whole := encode(t, record(1, "x"))
 	huge := append([]byte(header), 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01)
 	for _, tt := range []struct {
 		name string
@@ -154,8 +150,7 @@ func TestForeign(t *testing.T) {
 	}
 }
 
-// TestMalformed: a body that no Writer writes is refused though its checksum is
-// right.
+// Read refuses a malformed record body even if its checksum is right.
 func TestMalformed(t *testing.T) {
 	for _, body := range []string{"short", "8 bytes.", "8 bytes.\x05abc", "8 bytes.\xff"} {
 		var b bytes.Buffer
@@ -170,14 +165,14 @@ func TestMalformed(t *testing.T) {
 }
 
 func TestReadFails(t *testing.T) {
-	failure := errors.New("disk is gone")
-	data := encoded(t, few()...)
+	readErr := errors.New("disk is gone")
+	data := encode(t, samples()...)
 	for n := range len(data) {
-		r := io.MultiReader(bytes.NewReader(data[:n]), iotest.ErrReader(failure))
+		r := io.MultiReader(bytes.NewReader(data[:n]), iotest.ErrReader(readErr))
 		var err error
 		for _, err = range Read(r, "FILE") {
 		}
-		if !errors.Is(err, failure) {
+		if !errors.Is(err, readErr) {
 			t.Fatalf("after %d bytes: %v, want the reader's error", n, err)
 		}
 	}
@@ -185,7 +180,7 @@ func TestReadFails(t *testing.T) {
 
 func TestReadStops(t *testing.T) {
 	n := 0
-	for _, err := range Read(bytes.NewReader(encoded(t, few()...)), "FILE") {
+	for _, err := range Read(bytes.NewReader(encode(t, samples()...)), "FILE") {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -197,10 +192,10 @@ func TestReadStops(t *testing.T) {
 	}
 }
 
-// FuzzRead: what is read whole is what a Writer would have written.
+// FuzzRead checks that Read either fails with an offset, or returns records that survive a round trip.
 func FuzzRead(f *testing.F) {
-	f.Add(encoded(f, few()...))
-	f.Add(encoded(f))
+	f.Add(encode(f, samples()...))
+	f.Add(encode(f))
 	f.Add([]byte(header + "\x00"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		records, err := read(data)
@@ -210,7 +205,7 @@ func FuzzRead(f *testing.F) {
 			}
 			return
 		}
-		again, err := read(encoded(t, records...))
+		again, err := read(encode(t, records...))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// BenchmarkRecord is what recording costs the goroutine that hands messages over,
-// and the one that writes them, together.
+// BenchmarkRecord measures the combined cost of queuing a record and writing it.
 func BenchmarkRecord(b *testing.B) {
 	w, err := Create(Options{Path: filepath.Join(b.TempDir(), "x.corpus"), Files: 1})
 	if err != nil {

@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// create returns a Writer that is closed with the test.
-func create(t *testing.T, o Options) *Writer {
+func newWriter(t *testing.T, o Options) *Writer {
 	t.Helper()
 	w, err := Create(o)
 	if err != nil {
@@ -25,8 +24,7 @@ func create(t *testing.T, o Options) *Writer {
 	return w
 }
 
-// messages reads the messages of a file.
-func messages(t *testing.T, path string) (all []string) {
+func messagesIn(t *testing.T, path string) (all []string) {
 	t.Helper()
 	records, err := readFile(t, path)
 	if err != nil {
@@ -49,9 +47,9 @@ func readFile(t *testing.T, path string) ([]Record, error) {
 
 func TestCloseWritesWhatIsQueued(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
-	w := create(t, Options{Path: path})
+	w := newWriter(t, Options{Path: path})
 	for i := range 3 {
-		w.Record(at(int64(i), fmt.Sprint(i)))
+		w.Record(record(int64(i), fmt.Sprint(i)))
 	}
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
@@ -59,10 +57,10 @@ func TestCloseWritesWhatIsQueued(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Errorf("second Close: %v", err)
 	}
-	if got := messages(t, path); !slices.Equal(got, []string{"0", "1", "2"}) {
+	if got := messagesIn(t, path); !slices.Equal(got, []string{"0", "1", "2"}) {
 		t.Errorf("recorded %v", got)
 	}
-	w.Record(at(4, "late"))
+	w.Record(record(4, "late"))
 	if got, want := w.Stats(), (Stats{Recorded: 3, Bytes: 3, Dropped: 1}); got != want {
 		t.Errorf("stats %+v, want %+v", got, want)
 	}
@@ -71,7 +69,6 @@ func TestCloseWritesWhatIsQueued(t *testing.T) {
 	}
 }
 
-// TestReachesTheFileWithinASecond looks at the file while it is written.
 func TestReachesTheFileWithinASecond(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	synctest.Test(t, func(t *testing.T) {
@@ -80,9 +77,9 @@ func TestReachesTheFileWithinASecond(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- w.Run(ctx) }()
-		w.Record(at(1, "one"))
+		runErr := make(chan error, 1)
+		go func() { runErr <- w.Run(ctx) }()
+		w.Record(record(1, "one"))
 		synctest.Wait()
 		if n := w.Stats().Recorded; n != 0 {
 			t.Errorf("%d messages counted before they are in the file", n)
@@ -95,9 +92,9 @@ func TestReachesTheFileWithinASecond(t *testing.T) {
 		if got, err := readFile(t, path); len(got) != 1 || err == nil {
 			t.Errorf("after a second: %d records, error %v; want 1, and that there is no end mark", len(got), err)
 		}
-		w.Record(at(2, "two"))
+		w.Record(record(2, "two"))
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-runErr; err != nil {
 			t.Errorf("Run: %v", err)
 		}
 		if n := w.Stats().Recorded; n != 2 {
@@ -110,20 +107,20 @@ func TestReachesTheFileWithinASecond(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if got := messages(t, path); !slices.Equal(got, []string{"one", "two"}) {
+	if got := messagesIn(t, path); !slices.Equal(got, []string{"one", "two"}) {
 		t.Errorf("recorded %v", got)
 	}
 }
 
 func TestCloseEndsRun(t *testing.T) {
-	w := create(t, Options{Path: filepath.Join(t.TempDir(), "x.corpus")})
-	ended := make(chan error, 1)
-	go func() { ended <- w.Run(t.Context()) }()
+	w := newWriter(t, Options{Path: filepath.Join(t.TempDir(), "x.corpus")})
+	runErr := make(chan error, 1)
+	go func() { runErr <- w.Run(t.Context()) }()
 	if err := w.Close(); err != nil {
 		t.Error(err)
 	}
-	// Close may have come first, which Run then says.
-	if err := <-ended; err != nil && !strings.Contains(err.Error(), "closed before") {
+	// Run fails if Close was called before Run started.
+	if err := <-runErr; err != nil && !strings.Contains(err.Error(), "closed before") {
 		t.Error(err)
 	}
 }
@@ -132,10 +129,10 @@ func TestCloseEndsRun(t *testing.T) {
 func TestRotation(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{Path: filepath.Join(dir, "x.corpus"), MaxBytes: MinMaxBytes, Files: 3}
-	w := create(t, o)
+	w := newWriter(t, o)
 	const n = 40
 	for i := range n {
-		w.Record(at(int64(i), fmt.Sprintf("%02d%s", i, strings.Repeat("x", 500))))
+		w.Record(record(int64(i), fmt.Sprintf("%02d%s", i, strings.Repeat("x", 500))))
 	}
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
@@ -153,7 +150,7 @@ func TestRotation(t *testing.T) {
 		if info.Mode().Perm() != 0o600 {
 			t.Errorf("%s may be read by others: %v", o.rotatedPath(i), info.Mode())
 		}
-		all = append(all, messages(t, o.rotatedPath(i))...)
+		all = append(all, messagesIn(t, o.rotatedPath(i))...)
 	}
 	for i, m := range all {
 		if want := fmt.Sprintf("%02d", n-len(all)+i); m[:2] != want {
@@ -165,16 +162,15 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestFileIsFullToTheByte: a record that fits exactly does not begin a new file,
-// one of a byte more does.
+// A record that fits exactly stays in the current file. A record that is one byte longer starts a new file.
 func TestFileIsFullToTheByte(t *testing.T) {
 	for extra := range 2 {
 		o := Options{Path: filepath.Join(t.TempDir(), "x.corpus"), MaxBytes: MinMaxBytes}
-		w := create(t, o)
-		first := at(1, "a")
-		rest := int(o.MaxBytes) - len(header) - endMarkSize - int(first.size()) - int(at(2, strings.Repeat("x", 2000)).size()) + 2000
+		w := newWriter(t, o)
+		first := record(1, "a")
+		rest := int(o.MaxBytes) - len(header) - endMarkSize - int(first.size()) - int(record(2, strings.Repeat("x", 2000)).size()) + 2000
 		w.Record(first)
-		w.Record(at(2, strings.Repeat("x", rest+extra)))
+		w.Record(record(2, strings.Repeat("x", rest+extra)))
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -190,28 +186,27 @@ func TestFileIsFullToTheByte(t *testing.T) {
 func TestRestartKeepsWhatIsThere(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	for i := range 3 {
-		w := create(t, Options{Path: path, Files: 2})
-		w.Record(at(1, fmt.Sprint(i)))
+		w := newWriter(t, Options{Path: path, Files: 2})
+		w.Record(record(1, fmt.Sprint(i)))
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if a, b := messages(t, path+".1"), messages(t, path); !slices.Equal(a, []string{"1"}) || !slices.Equal(b, []string{"2"}) {
+	if a, b := messagesIn(t, path+".1"), messagesIn(t, path); !slices.Equal(a, []string{"1"}) || !slices.Equal(b, []string{"2"}) {
 		t.Errorf("kept %v and %v", a, b)
 	}
 }
 
-// TestMend cuts a file everywhere, as a Writer that is killed may leave it, and
-// records again.
+// A killed Writer may leave its file cut at any byte. Create repairs the file and keeps its complete records.
 func TestMend(t *testing.T) {
-	data := encoded(t, few()...)
+	data := encode(t, samples()...)
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	for n := len(header); n <= len(data); n++ {
 		want, _ := read(data[:n])
 		if err := os.WriteFile(path, data[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		w := create(t, Options{Path: path, Files: 2})
+		w := newWriter(t, Options{Path: path, Files: 2})
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -221,15 +216,15 @@ func TestMend(t *testing.T) {
 	}
 }
 
-// TestMendLeavesDamage: only what is missing at the end is cut off.
+// Create repairs truncation, but rotates a corrupt file unchanged.
 func TestMendLeavesDamage(t *testing.T) {
-	data := encoded(t, few()...)
+	data := encode(t, samples()...)
 	data[len(header)+10] ^= 1
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := create(t, Options{Path: path}).Close(); err != nil {
+	if err := newWriter(t, Options{Path: path}).Close(); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(path + ".1"); err != nil || !bytes.Equal(got, data) {
@@ -237,12 +232,11 @@ func TestMendLeavesDamage(t *testing.T) {
 	}
 }
 
-// TestForeignFilesStay: nothing that is no corpus is renamed or removed.
 func TestForeignFilesStay(t *testing.T) {
 	for _, name := range []string{"x.corpus", "x.corpus.1"} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "x.corpus")
-		if err := create(t, Options{Path: path}).Close(); err != nil {
+		if err := newWriter(t, Options{Path: path}).Close(); err != nil {
 			t.Fatal(err)
 		}
 		foreign := filepath.Join(dir, name)
@@ -281,12 +275,12 @@ func TestCreateRefuses(t *testing.T) {
 	}
 }
 
-// TestQueueIsBounded records without anybody who writes.
+// TestQueueIsBounded calls Record without Run, so nothing empties the queue before Close.
 func TestQueueIsBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
-	w := create(t, Options{Path: path})
+	w := newWriter(t, Options{Path: path})
 	for range QueueMessages + 7 {
-		w.Record(at(1, "x"))
+		w.Record(record(1, "x"))
 	}
 	if n := w.Stats().Dropped; n != 7 {
 		t.Errorf("%d dropped, want 7", n)
@@ -295,13 +289,13 @@ func TestQueueIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w = create(t, Options{Path: path})
-	large := at(1, "")
+	w = newWriter(t, Options{Path: path})
+	large := record(1, "")
 	large.Message = make([]byte, QueueBytes/4)
 	for range 6 {
 		w.Record(large)
 	}
-	large.Message = make([]byte, MaxRecord+1) // no file holds it
+	large.Message = make([]byte, MaxRecord+1) // too large for any file
 	w.Record(large)
 	if n := w.Stats().Dropped; n != 3 {
 		t.Errorf("%d large ones dropped, want 3", n)
@@ -309,17 +303,16 @@ func TestQueueIsBounded(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got := messages(t, path); len(got) != 4 {
+	if got := messagesIn(t, path); len(got) != 4 {
 		t.Errorf("%d large ones recorded, want 4", len(got))
 	}
-	w = create(t, Options{Path: path, MaxBytes: MinMaxBytes})
-	w.Record(at(1, strings.Repeat("x", MinMaxBytes-40)))
+	w = newWriter(t, Options{Path: path, MaxBytes: MinMaxBytes})
+	w.Record(record(1, strings.Repeat("x", MinMaxBytes-40)))
 	if n := w.Stats().Dropped; n != 1 {
 		t.Errorf("%d dropped that no file can hold, want 1", n)
 	}
 }
 
-// TestFailureTurnsRecordingOff has a write and a rotation fail.
 func TestFailureTurnsRecordingOff(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -338,14 +331,14 @@ func TestFailureTurnsRecordingOff(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var log bytes.Buffer
-			w := create(t, Options{
+			w := newWriter(t, Options{
 				Path: filepath.Join(t.TempDir(), "x.corpus"), MaxBytes: MinMaxBytes,
 				Logger: slog.New(slog.NewTextHandler(&log, nil)),
 			})
 			tt.fail(t, w)
 			const n = 100
 			for range n {
-				w.Record(at(1, strings.Repeat("x", 1000)))
+				w.Record(record(1, strings.Repeat("x", 1000)))
 			}
 			if w.Err() != nil {
 				t.Fatalf("off before it writes: %v", w.Err())

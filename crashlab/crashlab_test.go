@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestExample goes through the steps of a run in which both sides die.
+// In the combination Example, both the producer and the consumer die.
 func TestExample(t *testing.T) {
 	type row struct{ actor, event, order, pending, inbox, effects string }
 	want := []row{
@@ -46,7 +46,7 @@ func TestExample(t *testing.T) {
 	}
 }
 
-// formula computes the figures of c without going through its steps.
+// formula computes the totals of c directly, without simulating its steps.
 func formula(c Combination) (publications, deliveries, effects int) {
 	switch {
 	case c.Producer == DualWrite && c.ProducerCrash == AfterCommit:
@@ -62,7 +62,7 @@ func formula(c Combination) (publications, deliveries, effects int) {
 		deliveries++
 	}
 
-	// What the crash adds to the effects of a run without it. A rollback takes an effect back
+	// Start with the effects of a run without a consumer crash, then adjust for the crash. A rollback undoes an effect
 	// only if the effect is in the transaction that the crash interrupts.
 	effects = 1
 	if c.Consumer == NoDedup || c.Consumer == AckFirst {
@@ -107,10 +107,10 @@ func TestFormulaAgrees(t *testing.T) {
 	}
 }
 
-// TestTotals counts verdicts of the two consumers that people compare first, and the designs that hold.
+// TestTotals counts the verdicts of the NoDedup and Inbox consumers, and lists the designs for which Holds is true.
 func TestTotals(t *testing.T) {
 	got := make(map[string]map[Verdict]int)
-	var hold []string
+	var safeDesigns []string
 	for _, c := range All() {
 		if got[c.Consumer] == nil {
 			got[c.Consumer] = make(map[Verdict]int)
@@ -121,7 +121,7 @@ func TestTotals(t *testing.T) {
 			t.Errorf("%v: %s", c.Values(), verdict)
 		}
 		if c.ProducerCrash == NoCrash && c.ConsumerCrash == NoCrash && c.Extra == 0 && c.Holds() {
-			hold = append(hold, c.Producer+" "+c.Consumer+" "+c.Provider)
+			safeDesigns = append(safeDesigns, c.Producer+" "+c.Consumer+" "+c.Provider)
 		}
 	}
 	for consumer, want := range map[string]map[Verdict]int{
@@ -133,12 +133,12 @@ func TestTotals(t *testing.T) {
 		}
 	}
 	want := []string{"outbox no-dedup key", "outbox inbox n/a", "outbox inbox key", "outbox seen-cache key", "outbox record-after key"}
-	if !slices.Equal(hold, want) {
-		t.Errorf("designs that hold: %q, want %q", hold, want)
+	if !slices.Equal(safeDesigns, want) {
+		t.Errorf("designs that hold: %q, want %q", safeDesigns, want)
 	}
 }
 
-// TestProducer has publications, effects and lost orders of each producer, with nothing wrong on the other side.
+// The consumer here has an inbox and does not crash. want has a row for each producer crash.
 func TestProducer(t *testing.T) {
 	for producer, want := range map[string][4][3]int{
 		DualWrite: {{1, 1, 0}, {1, 1, 0}, {0, 0, 1}, {1, 1, 0}},

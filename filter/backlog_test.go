@@ -30,14 +30,14 @@ func TestBacklogOfManyPeers(t *testing.T) {
 		return copies
 	}
 
-	for _, q := range queues { // each with messages of its own
+	for _, q := range queues { // fill each queue with different messages
 		for q.push(&frame{data: data}) {
 		}
 	}
-	if got, most := drain(), 32*perQueue+peers*perQueue/16; got > most || got < peers*perQueue/16 {
-		t.Errorf("%d different messages waited, want at most %d and a share for each peer", got, most)
+	if got, maxCopies := drain(), 32*perQueue+peers*perQueue/16; got > maxCopies || got < peers*perQueue/16 {
+		t.Errorf("%d different messages waited, want at most %d and a share for each peer", got, maxCopies)
 	}
-	for range perQueue + 1 { // all with the same, which take memory once
+	for range perQueue + 1 { // all queues get the same messages, whose bytes count once
 		f := &frame{data: data}
 		for _, q := range queues {
 			q.push(f)
@@ -66,40 +66,40 @@ func TestBurstReachesPromptClient(t *testing.T) {
 	l.subscribe(t, s.host, "topic", "content")
 	var burst []*message.Envelope
 	for i := range 2000 {
-		burst = append(burst, sealed(t, "topic", "content", i, 16))
+		burst = append(burst, newMessageOn(t, "topic", "content", i, 16))
 	}
 	for _, env := range burst {
-		s.stage(t, env)
+		s.matchAndPush(t, env)
 	}
 	l.expect(t, burst...)
 }
 
-// A burst of live messages has its whole queue, and overtakes the missed ones that fill theirs.
+// Missed messages (fetched by store sync) fill their own queue. A live burst loses nothing and overtakes them.
 func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const places, missed = 8, 20
-		s := newServer(t, Options{Queue: places})
+		const queueLen, missed = 8, 20
+		s := newServer(t, Options{Queue: queueLen})
 		l := newLight(t, s)
 		l.subscribe(t, s.host, topicA, content)
 		var absence backfill.Absence
 		absence.End(true)
 		ctx := absence.Mark(t.Context())
-		stage := func(i int, arrival message.Arrival) {
-			env := sealed(t, topicA, content, i, 100_000)
+		matchAndPush := func(i int, arrival message.Arrival) {
+			env := newMessageOn(t, topicA, content, i, 100_000)
 			env.SetArrival(arrival)
 			if err := errors.Join(s.Match(ctx, env), s.Push(ctx, env)); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		// No time passes during the calls, so the pusher takes only what the stream's window holds.
+		// No virtual time passes in the loops below, so the pusher writes only what fits in the stream's window.
 		p2ptest.NetworkOf(t).SetLink(s.host.ID(), l.host.ID(), p2ptest.Link{Delay: 100 * time.Millisecond})
 		for i := range missed {
-			stage(i, backfill.Arrival)
+			matchAndPush(i, backfill.Arrival)
 		}
 		synctest.Wait()
-		for i := range places {
-			stage(missed+i, message.Arrival{})
+		for i := range queueLen {
+			matchAndPush(missed+i, message.Arrival{})
 		}
 		time.Sleep(time.Minute)
 
@@ -111,10 +111,10 @@ func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 				order = append(order, 'L')
 			}
 		}
-		if !bytes.Contains(order, []byte(strings.Repeat("L", places)+"m")) {
-			t.Errorf("got %s, want %d live messages ahead of missed ones", order, places)
+		if !bytes.Contains(order, []byte(strings.Repeat("L", queueLen)+"m")) {
+			t.Errorf("got %s, want %d live messages ahead of missed ones", order, queueLen)
 		}
-		if stats := s.Stats(); stats.Dropped[DropQueue] == 0 || len(order)+int(stats.Dropped[DropQueue]) != missed+places {
+		if stats := s.Stats(); stats.Dropped[DropQueue] == 0 || len(order)+int(stats.Dropped[DropQueue]) != missed+queueLen {
 			t.Errorf("%d arrived, and the others must count as drops: %+v", len(order), stats)
 		}
 	})

@@ -25,8 +25,7 @@ func framed(t testing.TB, topic string, data []byte) []byte {
 	return b.Bytes()
 }
 
-// FuzzFrame: a frame is what the generated code makes of the same push, and is
-// read back as that.
+// FuzzFrame checks that newFrame encodes a push as the generated protobuf code does, and that cutPush reads it back.
 func FuzzFrame(f *testing.F) {
 	for _, size := range []int{0, 1, 125, 126, 127, 128, 16384, message.DefaultMaxSize} {
 		f.Add("/waku/2/rs/0/0", make([]byte, size))
@@ -40,7 +39,7 @@ func FuzzFrame(f *testing.F) {
 		if _, err := protodelim.MarshalTo(&want, push); err != nil {
 			t.Fatal(err)
 		}
-		if len(data) > 0 && !bytes.Equal(got, want.Bytes()) { // an empty field is left out by the generated code
+		if len(data) > 0 && !bytes.Equal(got, want.Bytes()) { // the generated code omits an empty field
 			t.Fatalf("got %x, want %x", got, want.Bytes())
 		}
 		body, err := wire.ReadFrame(bufio.NewReader(bytes.NewReader(got)), len(got))
@@ -54,8 +53,8 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// messages returns how many fields b has that are messages of a push.
-func messages(b []byte) (n int) {
+// countMessageFields returns how many times the encoded push b has the message field.
+func countMessageFields(b []byte) (n int) {
 	for len(b) > 0 {
 		num, typ, k := protowire.ConsumeField(b)
 		if k < 0 {
@@ -69,15 +68,15 @@ func messages(b []byte) (n int) {
 	return n
 }
 
-// FuzzCutPush: what is cut out of bytes is what the generated code finds in them;
-// only a push of none or of several messages is refused by us alone.
+// FuzzCutPush checks that cutPush agrees with proto.Unmarshal, except that cutPush also refuses a push without exactly
+// one message.
 func FuzzCutPush(f *testing.F) {
 	whole := framed(f, "/waku/2/rs/0/0", []byte("message"))[1:]
 	for _, seed := range [][]byte{
 		whole, append(whole, whole...), whole[:len(whole)-1], nil,
 		{0x12, 2, 0xc0, 0x80}, // a topic that is not UTF-8
-		{0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1}, // a length past everything
-		{0x08, 1, 0x0a, 0},              // a number where the message should be, then an empty message
+		{0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1}, // a length beyond the input
+		{0x08, 1, 0x0a, 0},              // the message field as a varint, then an empty message
 		bytes.Repeat([]byte{0x23}, 100), // groups without an end
 	} {
 		f.Add(seed)
@@ -85,13 +84,13 @@ func FuzzCutPush(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		topic, data, err := cutPush(b)
 		push := new(pb.MessagePush)
-		if wrong := proto.Unmarshal(b, push); wrong != nil {
+		if protoErr := proto.Unmarshal(b, push); protoErr != nil {
 			if err == nil {
-				t.Fatalf("accepted %x, which is refused: %v", b, wrong)
+				t.Fatalf("accepted %x, which is refused: %v", b, protoErr)
 			}
 			return
 		}
-		switch n := messages(b); {
+		switch n := countMessageFields(b); {
 		case n != 1 && err == nil:
 			t.Fatalf("accepted %d messages", n)
 		case n == 1 && err != nil:

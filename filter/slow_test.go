@@ -16,14 +16,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// subscribeSlow subscribes a client whose Handle takes first for its first message, and each for the others.
-func subscribeSlow(t *testing.T, h host.Host, s server, first, each time.Duration) *Client {
+// subscribeSlow subscribes a client whose Handle blocks for firstDelay once, and then for laterDelay.
+func subscribeSlow(t *testing.T, h host.Host, s server, firstDelay, laterDelay time.Duration) *Client {
 	t.Helper()
 	var calls atomic.Int64
 	c, err := NewClient(h, ClientOptions{Handle: func(peer.ID, *message.Envelope) {
-		pause := each
+		pause := laterDelay
 		if calls.Add(1) == 1 {
-			pause = first
+			pause = firstDelay
 		}
 		select {
 		case <-time.After(pause):
@@ -41,19 +41,19 @@ func subscribeSlow(t *testing.T, h host.Host, s server, first, each time.Duratio
 	return c
 }
 
-// The burst exceeds the stream's window, so a write waits for longer than a request may take.
+// The burst exceeds the stream's flow-control window, so a write blocks for longer than the 10 s timeout of requests.
 func TestBurstReachesSlowClient(t *testing.T) {
-	for name, c := range map[string]struct{ first, each time.Duration }{
-		"busy":   {each: 500 * time.Millisecond},
-		"paused": {first: 100 * time.Second},
+	for name, c := range map[string]struct{ firstDelay, laterDelay time.Duration }{
+		"busy":   {laterDelay: 500 * time.Millisecond},
+		"paused": {firstDelay: 100 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				const burst = 200
 				s := newServer(t, Options{})
-				client := subscribeSlow(t, p2ptest.Host(t), s, c.first, c.each)
+				client := subscribeSlow(t, p2ptest.Host(t), s, c.firstDelay, c.laterDelay)
 				for i := range burst {
-					s.stage(t, numbered(t, topicA, i, 4000))
+					s.matchAndPush(t, newMessage(t, topicA, i, 4000))
 				}
 				time.Sleep(2 * time.Minute)
 				if got := client.Stats().Delivered; got != burst {
@@ -66,7 +66,7 @@ func TestBurstReachesSlowClient(t *testing.T) {
 
 // One call of Handle hangs. When a write has timed out, the remaining pushes arrive in another stream.
 func TestStalledStreamIsReplaced(t *testing.T) {
-	for name, c := range map[string]struct{ timeout, keptFor time.Duration }{
+	for name, c := range map[string]struct{ timeout, writeTimeout time.Duration }{
 		"default":        {0, 5 * time.Minute},
 		"Timeout is set": {10 * time.Second, 10 * time.Second},
 	} {
@@ -76,13 +76,13 @@ func TestStalledStreamIsReplaced(t *testing.T) {
 				s := newServer(t, Options{Timeout: c.timeout, TTL: time.Hour})
 				client := subscribeSlow(t, p2ptest.Host(t), s, time.Hour, 0)
 				for i := range burst {
-					s.stage(t, numbered(t, topicA, i, 100_000))
+					s.matchAndPush(t, newMessage(t, topicA, i, 100_000))
 				}
-				time.Sleep(c.keptFor * 9 / 10)
+				time.Sleep(c.writeTimeout * 9 / 10)
 				if got := s.Stats(); got.Dropped[DropWrite] != 0 {
 					t.Errorf("before the timeout: %+v", got)
 				}
-				time.Sleep(c.keptFor / 5)
+				time.Sleep(c.writeTimeout / 5)
 				if got := s.Stats(); got.Dropped[DropWrite] != 1 || client.Stats().Delivered < burst-inWindow-1 {
 					t.Errorf("after the timeout, %d of %d messages arrived: %+v", client.Stats().Delivered, burst, got)
 				}
@@ -91,11 +91,11 @@ func TestStalledStreamIsReplaced(t *testing.T) {
 	}
 }
 
-// Each push exceeds the window, so every write blocks, as on the connection to a dead mplex client.
+// Each push exceeds the stream's flow-control window, so every write blocks, as it does for a dead mplex client.
 func TestTimeoutBoundsRemovalOfDeadClient(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		s := newServer(t, Options{Timeout: time.Second, Unreachable: 5 * time.Second})
-		subscribeBare(t, bare(t, func(network.Stream) {}), s, topicA, content)
+		subscribeMock(t, mockPeer(t, func(network.Stream) {}), s, topicA, content)
 		large := message.Format{Limits: message.Limits{MaxSize: 1 << 20}}
 		for i := range 9 {
 			m := &pb.WakuMessage{Payload: make([]byte, 300_000+i), ContentTopic: content}
@@ -103,7 +103,7 @@ func TestTimeoutBoundsRemovalOfDeadClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.stage(t, env)
+			s.matchAndPush(t, env)
 			time.Sleep(time.Second)
 		}
 		if got := s.Stats(); got.Removed[RemoveUnreachable] != 1 {
@@ -112,15 +112,16 @@ func TestTimeoutBoundsRemovalOfDeadClient(t *testing.T) {
 	})
 }
 
-// A blocked write outlasts neither the subscription nor the server. The client returns beside its old connection.
+// A blocked write ends when the subscription expires or the server closes. In between, the client reconnects with the
+// same peer ID while its old connection is still open.
 func TestStalledClientExpiresAndReturns(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const burst = 10
 		s := newServer(t, Options{TTL: time.Minute})
-		stalled := bare(t, func(network.Stream) {})
-		subscribeBare(t, stalled, s, topicA, content)
+		stalled := mockPeer(t, func(network.Stream) {})
+		subscribeMock(t, stalled, s, topicA, content)
 		for i := range burst {
-			s.stage(t, numbered(t, topicA, i, 100_000))
+			s.matchAndPush(t, newMessage(t, topicA, i, 100_000))
 		}
 		time.Sleep(2 * time.Minute)
 		if got := s.Stats(); got.Removed[RemoveExpired] != 1 || got.Pushed+got.Dropped[DropRemoved] != burst {
@@ -131,7 +132,7 @@ func TestStalledClientExpiresAndReturns(t *testing.T) {
 		client := subscribeSlow(t, returned, s, time.Hour, 0)
 		time.Sleep(time.Second)
 		for i := range burst {
-			s.stage(t, numbered(t, topicA, burst+i, 100_000))
+			s.matchAndPush(t, newMessage(t, topicA, burst+i, 100_000))
 		}
 		time.Sleep(time.Second)
 		if client.Stats().Delivered == 0 {

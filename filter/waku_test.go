@@ -25,14 +25,14 @@ import (
 
 var subscription = wiretest.Fields{}.Text(1, "id").Varint(2, 1).Text(10, topicA).Text(11, content)
 
-// A foreign is a subscribed client that is not ours.
+// A foreign is a subscribed client that imitates another Waku implementation.
 type foreign struct {
 	host            host.Host
 	pushes          chan []byte
 	streams, resets atomic.Int32
 }
 
-// newForeign subscribes a client with an agent string, which treats each stream of pushes with handle.
+// newForeign subscribes a client with a libp2p agent string. handle serves its push streams.
 func newForeign(t *testing.T, s server, agent string, handle func(*foreign, network.Stream)) *foreign {
 	t.Helper()
 	h, err := libp2p.New(libp2p.NoListenAddrs, libp2p.UserAgent(agent), libp2p.DisableRelay(), libp2p.DisableMetrics(), p2ptest.Transport(t))
@@ -70,7 +70,7 @@ func asJSWaku(f *foreign, st network.Stream) {
 	}
 }
 
-// asGoWaku reads one push from a stream, and resets the streams that allow refuses.
+// asGoWaku returns a handler that reads one push and closes the stream, or resets it if allow returns false.
 func asGoWaku(allow func() bool) func(*foreign, network.Stream) {
 	return func(f *foreign, st network.Stream) {
 		if !allow() {
@@ -83,17 +83,17 @@ func asGoWaku(allow func() bool) func(*foreign, network.Stream) {
 	}
 }
 
-// burst stages the messages from one number to before another at once, and expects all in order.
-func (f *foreign) burst(t *testing.T, s server, from, to int) {
+// checkBurst pushes the messages [from, to) at once, and checks that f receives them in order.
+func (f *foreign) checkBurst(t *testing.T, s server, from, to int) {
 	t.Helper()
 	for i := from; i < to; i++ {
-		s.stage(t, numbered(t, topicA, i, 10))
+		s.matchAndPush(t, newMessage(t, topicA, i, 10))
 	}
 	ctx := p2ptest.Deadline(t)
 	for i := from; i < to; i++ {
 		select {
 		case push := <-f.pushes:
-			if want := (wiretest.Fields{}).Bytes(1, numbered(t, topicA, i, 10).Bytes()).Text(2, topicA); string(push) != string(want) {
+			if want := (wiretest.Fields{}).Bytes(1, newMessage(t, topicA, i, 10).Bytes()).Text(2, topicA); string(push) != string(want) {
 				t.Fatalf("push %d: got %q, want %q", i, push, want)
 			}
 		case <-ctx.Done():
@@ -114,7 +114,7 @@ func TestBurstReachesGoWaku(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				s := newServer(t, tt.opts)
 				f := newForeign(t, s, tt.agent, asGoWaku(rate.NewLimiter(15, 20).Allow))
-				f.burst(t, s, 0, 30)
+				f.checkBurst(t, s, 0, 30)
 				s.awaitStats(t, func(got Stats) bool { return got.Pushed == 30 })
 				if tt.agent == "go-waku" && f.resets.Load() > 0 {
 					t.Errorf("%d streams came too fast", f.resets.Load())
@@ -129,21 +129,21 @@ func TestBurstTakesOneStream(t *testing.T) {
 	for agent, probe := range map[string]time.Duration{"js-waku": time.Hour, "nwaku-v0.38.1": time.Hour, "unknown": time.Millisecond} {
 		s := newServer(t, Options{Probe: probe}.ForWaku())
 		f := newForeign(t, s, agent, asJSWaku)
-		f.burst(t, s, 0, 500)
+		f.checkBurst(t, s, 0, 500)
 		if n := f.streams.Load(); n != 1 {
 			t.Errorf("%s: %d streams", agent, n)
 		}
 	}
 }
 
-// Without a probe the server learns from the first stream that a client closes.
+// Without Options.Probe, the server switches to one stream per push when a client closes a stream.
 func TestHabitIsLearned(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{})
 	f := newForeign(t, s, "unknown", asGoWaku(func() bool { return true }))
-	f.burst(t, s, 0, 1)
-	s.awaitGone(t, f.host)
-	f.burst(t, s, 1, 50)
+	f.checkBurst(t, s, 0, 1)
+	s.awaitNoPushStreams(t, f.host)
+	f.checkBurst(t, s, 1, 50)
 }
 
 func TestRefusedPushIsGivenUp(t *testing.T) {
@@ -151,13 +151,13 @@ func TestRefusedPushIsGivenUp(t *testing.T) {
 	s := newServer(t, Options{})
 	var allowed atomic.Bool
 	f := newForeign(t, s, "go-waku", asGoWaku(allowed.Load))
-	s.stage(t, numbered(t, topicA, 0, 10))
+	s.matchAndPush(t, newMessage(t, topicA, 0, 10))
 	s.awaitStats(t, func(got Stats) bool { return got.Dropped[DropWrite] == 1 })
 	if got := s.Stats(); got.Pushed != 0 || f.resets.Load() != 4 {
 		t.Errorf("%d resets, %+v", f.resets.Load(), got)
 	}
 	allowed.Store(true)
-	f.burst(t, s, 1, 2)
+	f.checkBurst(t, s, 1, 2)
 }
 
 func TestMplexNeedsOneStream(t *testing.T) {
@@ -169,33 +169,33 @@ func TestMplexNeedsOneStream(t *testing.T) {
 func TestQueueBytes(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{Timeout: time.Hour}.ForWaku())
-	opened, reads := make(chan struct{}, 100), make(chan struct{})
+	opened, unblock := make(chan struct{}, 100), make(chan struct{})
 	f := newForeign(t, s, "go-waku", func(f *foreign, st network.Stream) {
 		opened <- struct{}{}
-		<-reads
+		<-unblock
 		_ = st.Close()
 	})
 	const size = message.DefaultMaxSize - 100
-	s.stage(t, numbered(t, topicA, 0, 10))
+	s.matchAndPush(t, newMessage(t, topicA, 0, 10))
 	<-opened
 	for i := range 70 {
-		s.stage(t, numbered(t, topicA, 1+i, size))
+		s.matchAndPush(t, newMessage(t, topicA, 1+i, size))
 	}
 	if got := s.Stats(); got.Waiting != 64 || got.Dropped[DropQueue] != 6 {
 		t.Errorf("%+v", got)
 	}
 	wiretest.Ask(t, f.host, s.host, SubscribeProtocol, wiretest.Fields{}.Text(1, "id").Varint(2, 3))
-	close(reads)
+	close(unblock)
 	_ = s.Close() // waits until the queue is emptied
 	if left := s.liveBacklog.totalBytes.Load(); left != 0 {
 		t.Errorf("%d bytes count as waiting for a peer that is gone", left)
 	}
 
-	// What has been pushed takes no room.
+	// A pushed message no longer counts towards QueueBytes.
 	s = newServer(t, Options{QueueBytes: 1})
 	f = newForeign(t, s, "js-waku", asJSWaku)
 	for i := range 3 {
-		f.burst(t, s, i, i+1)
+		f.checkBurst(t, s, i, i+1)
 	}
 }
 
@@ -250,8 +250,8 @@ func TestClientOfForeignServers(t *testing.T) {
 	p2ptest.Connect(t, l.host, server)
 	l.subscribe(t, server, topicA, content)
 	var st network.Stream
-	for i, fresh := range []bool{true, false, false, true, true} {
-		if fresh {
+	for i, newStream := range []bool{true, false, false, true, true} {
+		if newStream {
 			st = wiretest.Open(t, server, l.host, PushProtocol)
 		}
 		m := wiretest.Fields{}.Text(1, "x").Text(2, content).Varint(3, 0).Sint(10, int64(i)).Text(11, "").Text(21, "").Varint(31, 0)

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(postgrestest.Main(m))
 }
 
-// prepare returns a prover with a program of its own.
+// prepare returns a prover that has compiled its actor program into a temporary directory.
 func prepare(t *testing.T, o Options) *prover {
 	t.Helper()
 	t.Setenv("TMPDIR", t.TempDir())
@@ -32,18 +32,18 @@ func prepare(t *testing.T, o Options) *prover {
 	return p
 }
 
-// prove runs orders and returns the differences from the model.
-func prove(t *testing.T, p *prover, some []orderPlan) []crashlab.Order {
+// prove runs plans and returns the orders whose outcome differs from the model. An order is one test case.
+func prove(t *testing.T, p *prover, plans []orderPlan) []crashlab.Order {
 	t.Helper()
-	r, err := p.prove(t.Context(), some)
+	r, err := p.prove(t.Context(), plans)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r.Mismatches()
 }
 
-// every returns each nth order. Together these must have every value that all have.
-func every(t *testing.T, n int, all []orderPlan) (some []orderPlan) {
+// everyNth returns every nth plan of all. It fails the test if the sample lacks a selector value that occurs in all.
+func everyNth(t *testing.T, n int, all []orderPlan) (some []orderPlan) {
 	t.Helper()
 	missing := make(map[string]bool)
 	for _, o := range all {
@@ -66,20 +66,20 @@ func every(t *testing.T, n int, all []orderPlan) (some []orderPlan) {
 // TestProve proves a few orders, and shows that the proof can fail and can be interrupted.
 func TestProve(t *testing.T) {
 	p := prepare(t, Options{})
-	for _, o := range prove(t, p, every(t, 29, planOrders(false))) {
+	for _, o := range prove(t, p, everyNth(t, 29, planOrders(false))) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 
 	doubled, unreached := planOrder(crashlab.Example), planOrder(crashlab.Example)
 	doubled.want.Effects = 2
 	unreached.processes[0].crashPoint = "delivery.nowhere"
-	wrong := prove(t, p, []orderPlan{doubled, unreached})
+	failed := prove(t, p, []orderPlan{doubled, unreached})
 	for i, want := range []string{
 		"the databases are not as the model says\npublications 2, deliveries 4, effects 1\n\n 1. producer    commits the order\n",
 		"producer did not come to delivery.nowhere",
 	} {
-		if len(wrong) != 2 || !strings.Contains(wrong[i].Mismatch, want) || !strings.Contains(wrong[i].Mismatch, "Acknowledges, and does nothing.") {
-			t.Errorf("wrong orders: %v\nwant %q and the model's steps", wrong, want)
+		if len(failed) != 2 || !strings.Contains(failed[i].Mismatch, want) || !strings.Contains(failed[i].Mismatch, "Acknowledges, and does nothing.") {
+			t.Errorf("wrong orders: %v\nwant %q and the model's steps", failed, want)
 		}
 	}
 
@@ -105,27 +105,26 @@ func TestProvePostgres(t *testing.T) {
 func TestProveNodes(t *testing.T) {
 	testutil.Slow(t)
 	p := prepare(t, Options{Nodes: true})
-	for _, o := range prove(t, p, every(t, 7, planOrders(true))) {
+	for _, o := range prove(t, p, everyNth(t, 7, planOrders(true))) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 }
 
-// TestOrders: the proof covers what it should.
 func TestOrders(t *testing.T) {
 	for _, nodes := range []bool{false, true} {
-		all, kills, late := planOrders(nodes), 0, 0
+		all, kills, lateAcks := planOrders(nodes), 0, 0
 		for _, o := range all {
 			if o.Early {
 				continue
 			}
-			late++
-			for _, l := range o.processes {
-				if l.crashPoint != "" {
+			lateAcks++
+			for _, process := range o.processes {
+				if process.crashPoint != "" {
 					kills++
 				}
 			}
 		}
-		got := fmt.Sprintf("%d orders, %d acknowledged late, with %d kills", len(all), late, kills)
+		got := fmt.Sprintf("%d orders, %d acknowledged late, with %d kills", len(all), lateAcks, kills)
 		if want := map[bool]string{
 			false: "808 orders, 768 acknowledged late, with 1080 kills",
 			true:  "99 orders, 99 acknowledged late, with 138 kills",

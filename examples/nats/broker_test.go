@@ -27,29 +27,29 @@ func TestBrokerIsDown(t *testing.T) {
 	check(t, s.server.Process.Kill())
 	_ = s.server.Wait()
 
-	s.restart()
-	s.order(1)
+	s.startProgram()
+	s.postOrder(1)
 	s.await(failedSQL)
 	s.stop()
-	s.restart()
-	s.order(2)
+	s.startProgram()
+	s.postOrder(2)
 	s.await("SELECT count(*) = 2 FROM invoices")
 
 	s.startBroker()
 	s.requireAnnounced(`{"order": 1}`, `{"order": 2}`)
 }
 
-// A broker that keeps its connection and does not answer holds up neither a worker nor a stop.
+// A broker that stays connected but does not answer blocks neither a worker nor the program's shutdown.
 func TestBrokerHangs(t *testing.T) {
 	s := newSystem(t)
-	s.order(1)
+	s.postOrder(1)
 	s.requireAnnounced(`{"order": 1}`)
 	check(t, s.server.Process.Signal(syscall.SIGSTOP))
-	s.order(2)
+	s.postOrder(2)
 	s.await("SELECT count(*) > 0 FROM delivery_work WHERE attempts > 0 AND queue IN (SELECT id FROM delivery_queues WHERE outgoing)")
 	s.stop()
 
-	s.restart()
+	s.startProgram()
 	check(t, s.server.Process.Signal(syscall.SIGCONT))
 	s.requireAnnounced(`{"order": 1}`, `{"order": 2}`)
 }
@@ -64,8 +64,8 @@ func TestStreamIsTheOperators(t *testing.T) {
 	stream, err := js.CreateStream(t.Context(), want)
 	check(t, err)
 
-	s.restart()
-	s.order(1)
+	s.startProgram()
+	s.postOrder(1)
 	s.requireAnnounced(`{"order": 1}`)
 	info, err := stream.Info(t.Context())
 	check(t, err)
@@ -74,6 +74,6 @@ func TestStreamIsTheOperators(t *testing.T) {
 	}
 
 	check(t, js.DeleteStream(t.Context(), want.Name))
-	s.order(2)
+	s.postOrder(2)
 	s.requireAnnounced(`{"order": 2}`)
 }

@@ -50,7 +50,7 @@ func start(t *testing.T, dir, marker, program string, args ...string) (*exec.Cmd
 	log, err := cmd.StderrPipe()
 	check(t, err)
 	check(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test kills it
+	t.Cleanup(func() { _ = cmd.Wait() }) // t.Context kills the process
 	var seen strings.Builder
 	for lines := bufio.NewScanner(log); lines.Scan(); fmt.Fprintln(&seen, lines.Text()) {
 		if _, address, found := strings.Cut(lines.Text(), marker); found {
@@ -62,28 +62,27 @@ func start(t *testing.T, dir, marker, program string, args ...string) (*exec.Cmd
 	return nil, ""
 }
 
-func manual(t *testing.T) string {
+func readManual(t *testing.T) string {
 	page, err := os.ReadFile("../../docs/delivery.md")
 	check(t, err)
 	return string(page)
 }
 
-// system is the program, its database and its broker.
+// A system is the example program, its database and its broker.
 type system struct {
 	*testing.T
-	dir             string
-	brokerPort      int
-	broker, address string // where server and program listen
-	server, program *exec.Cmd
-	db              *sql.DB
-	conn            *nats.Conn
+	dir                     string
+	brokerPort              int
+	brokerAddr, programAddr string
+	server, program         *exec.Cmd
+	db                      *sql.DB
+	conn                    *nats.Conn
 }
 
-// newSystem starts the manual's nats-server on a reserved port, and the program.
 func newSystem(t *testing.T) *system {
 	s := &system{T: t, dir: t.TempDir(), brokerPort: testutil.ReservePort(t).Port}
 	s.startBroker()
-	s.restart()
+	s.startProgram()
 	var err error
 	s.db, err = sqlite.Open(filepath.Join(s.dir, "billing.db"))
 	check(t, err)
@@ -91,7 +90,7 @@ func newSystem(t *testing.T) *system {
 	return s
 }
 
-// startBroker starts the manual's nats-server, and connects to it.
+// startBroker starts nats-server with the arguments shown in docs/delivery.md, and connects to it.
 func (s *system) startBroker() {
 	server, err := exec.LookPath("nats-server")
 	if err != nil {
@@ -101,14 +100,14 @@ func (s *system) startBroker() {
 		s.Skip("SKIPPED: install nats-server to run this test")
 	}
 	check(s.T, err)
-	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(manual(s.T))[1])
-	s.server, s.broker = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", strconv.Itoa(s.brokerPort))...)
-	s.conn, err = nats.Connect(s.broker, nats.NoReconnect())
+	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(readManual(s.T))[1])
+	s.server, s.brokerAddr = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", strconv.Itoa(s.brokerPort))...)
+	s.conn, err = nats.Connect(s.brokerAddr, nats.NoReconnect())
 	check(s.T, err)
 	s.Cleanup(s.conn.Close)
 }
 
-// stop ends the program as a service manager does, and requires that it succeeds well before Options.Timeout.
+// stop sends SIGTERM to the program, and requires a clean exit well before delivery.DefaultTimeout.
 func (s *system) stop() {
 	s.Helper()
 	program := s.program
@@ -119,14 +118,15 @@ func (s *system) stop() {
 	}
 }
 
-func (s *system) restart() {
+func (s *system) startProgram() {
 	program, err := os.Executable()
 	check(s.T, err)
-	s.program, s.address = start(s.T, s.dir, "listening on ", program, "-nats", s.broker, "-listen", "127.0.0.1:0")
+	s.program, s.programAddr = start(s.T, s.dir, "listening on ",
+		program, "-nats", s.brokerAddr, "-listen", "127.0.0.1:0")
 }
 
 func (s *system) request(method, path, key, body string) (string, error) {
-	r, err := http.NewRequestWithContext(s.Context(), method, "http://"+s.address+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(s.Context(), method, "http://"+s.programAddr+path, strings.NewReader(body))
 	check(s.T, err)
 	r.Header.Set("Idempotency-Key", key)
 	response, err := http.DefaultClient.Do(r)
@@ -138,13 +138,12 @@ func (s *system) request(method, path, key, body string) (string, error) {
 	return fmt.Sprint(response.StatusCode, " ", string(text)), err
 }
 
-func (s *system) number(query string) (n int) {
+func (s *system) queryInt(query string) (n int) {
 	check(s.T, s.db.QueryRow(query).Scan(&n))
 	return n
 }
 
-// order posts a new order.
-func (s *system) order(n int) {
+func (s *system) postOrder(n int) {
 	s.Helper()
 	if got, err := s.request("POST", "/orders", fmt.Sprint(n), fmt.Sprintf(`{"number": %d}`, n)); got != "200 accepted\n" {
 		s.Fatalf("order %d: got %q, %v", n, got, err)
@@ -156,7 +155,7 @@ func (s *system) await(query string) {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
-	for tick := time.Tick(10 * time.Millisecond); s.number(query) == 0; <-tick {
+	for tick := time.Tick(10 * time.Millisecond); s.queryInt(query) == 0; <-tick {
 		if ctx.Err() != nil {
 			s.Fatalf("%s is still false", query)
 		}
@@ -182,7 +181,8 @@ func (s *system) announced() (payloads []string) {
 // TestManual runs the request of docs/delivery.md. TestDocumentShowsThisCode in examples/orders checks the page's excerpts.
 func TestManual(t *testing.T) {
 	s := newSystem(t)
-	curl := strings.ReplaceAll(regexp.MustCompile(`(?m)^curl .*`).FindString(manual(t)), "127.0.0.1:8080", s.address)
+	curl := strings.ReplaceAll(regexp.MustCompile(`(?m)^curl .*`).FindString(readManual(t)),
+		"127.0.0.1:8080", s.programAddr)
 	for _, want := range []string{"accepted\n", "duplicate\n"} {
 		if got, err := exec.Command("sh", "-c", curl).Output(); err != nil || string(got) != want {
 			t.Errorf("%s: got %q, %v, want %q", curl, got, err, want)
@@ -202,11 +202,12 @@ func TestManual(t *testing.T) {
 	s.stop()
 }
 
-// TestKilled kills the program as soon as the broker has received the invoice of the last order, whatever the outbox
-// has noted by then. In the first round triggers keep it from noting any, so that all are published twice.
+// TestKilled kills the program as soon as the broker has received the last invoice of a round, whether or not the
+// outbox has recorded that. In the first round, SQL triggers keep the outbox from recording any publication, so that
+// all invoices of that round are published twice.
 func TestKilled(t *testing.T) {
 	s := newSystem(t)
-	published, err := s.conn.SubscribeSync("invoices") // sees what JetStream drops too
+	published, err := s.conn.SubscribeSync("invoices") // also sees the duplicates that JetStream drops
 	check(t, err)
 	check(t, s.conn.Flush())
 	var want []string
@@ -241,10 +242,10 @@ func TestKilled(t *testing.T) {
 		}
 		check(t, s.program.Process.Kill())
 		_ = s.program.Wait()
-		// The update saves a minute's wait for the leases.
+		// The UPDATE ends the killed program's leases, which would otherwise last a minute.
 		_, err := s.db.Exec("DROP TRIGGER IF EXISTS keep; DROP TRIGGER IF EXISTS forget; UPDATE delivery_work SET available_at = 0")
 		check(t, err)
-		s.restart()
+		s.startProgram()
 		post("200 duplicate\n")
 	}
 	for repeated < 20 {
@@ -253,8 +254,8 @@ func TestKilled(t *testing.T) {
 	if got := s.announced(); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
 		t.Errorf("the stream has %d invoices, want each of %d once: %q", len(got), len(want), got)
 	}
-	if all, different := s.number("SELECT count(*) FROM invoices"), s.number("SELECT count(DISTINCT number) FROM invoices"); all != len(want) || different != all {
-		t.Errorf("%d orders have %d invoices, of which %d differ", len(want), all, different)
+	if all, distinct := s.queryInt("SELECT count(*) FROM invoices"), s.queryInt("SELECT count(DISTINCT number) FROM invoices"); all != len(want) || distinct != all {
+		t.Errorf("%d orders have %d invoices, of which %d differ", len(want), all, distinct)
 	}
 	t.Logf("%d orders, %d publications repeated", len(want), repeated)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// TestMain is also the main function of the shop and of billing, which are this program.
+// TestMain calls main if this test binary was started as the example program, such as its shop or billing process.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "-every" {
 		main()
@@ -49,7 +49,7 @@ func TestProgressIsShown(t *testing.T) {
 	})
 }
 
-// docs/delivery.md shows only code that a test runs, whatever its indentation is.
+// Each Go block of docs/delivery.md must be an excerpt of a tested example, apart from indentation.
 func TestDocumentShowsThisCode(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)

@@ -20,12 +20,12 @@ func TestMain(m *testing.M) { p2ptest.Main(m) }
 const (
 	shard0  = "/waku/2/rs/7/0"
 	shard3  = "/waku/2/rs/7/3"
-	toychat = "/toychat/2/huilong/proto" // on shard 3 of 8, by js-waku's tests
+	toychat = "/toychat/2/huilong/proto" // a content topic that js-waku's tests map to shard 3 of 8
 	now     = 1767225600000000001
 )
 
-// A relayer is a running relay of a Waku network, with the messages that it has handed to its store.
-type relayer struct {
+// A testRelay is a running relay of a Waku network, with the messages that it has handed to its store.
+type testRelay struct {
 	*relay.Relay
 	host   host.Host
 	counts counters.Set
@@ -34,10 +34,10 @@ type relayer struct {
 
 var siteTest = counters.NewSite("lightpushtest.store")
 
-// newRelayer returns a relay on shard0, whose validator refuses the content topic "/refused", and shard3.
-func newRelayer(t *testing.T) *relayer {
+// newTestRelay returns a relay on shard0 and shard3. Its validator for shard0 refuses the content topic "/refused".
+func newTestRelay(t *testing.T) *testRelay {
 	t.Helper()
-	r := &relayer{host: p2ptest.Host(t), counts: counters.New(), stored: make(chan *message.Envelope, 100)}
+	r := &testRelay{host: p2ptest.Host(t), counts: counters.New(), stored: make(chan *message.Envelope, 100)}
 	var err error
 	r.Relay, err = relay.New(r.host, relay.Options{
 		Network: relay.NetworkWaku, Path: relay.PathZerocopy, Counts: r.counts, Topics: []string{shard3}, AllowNoPeers: true,
@@ -66,7 +66,7 @@ func newRelayer(t *testing.T) *relayer {
 	return r
 }
 
-func (r *relayer) next(t *testing.T) *message.Envelope {
+func (r *testRelay) next(t *testing.T) *message.Envelope {
 	t.Helper()
 	select {
 	case env := <-r.stored:
@@ -77,45 +77,45 @@ func (r *relayer) next(t *testing.T) *message.Envelope {
 	}
 }
 
-// A fixture is a running Server with a host that asks it.
+// A fixture is a running Server with its relay and a client's host.
 type fixture struct {
 	*Server
-	own    *relayer
-	client host.Host
+	serverRelay *testRelay
+	client      host.Host
 }
 
-func start(t *testing.T, o Options, change ...func(*Server)) fixture {
+func start(t *testing.T, o Options, beforeRun ...func(*Server)) fixture {
 	t.Helper()
-	f := fixture{own: newRelayer(t), client: p2ptest.Host(t)}
+	f := fixture{serverRelay: newTestRelay(t), client: p2ptest.Host(t)}
 	o.Cluster, o.Now = 7, func() time.Time { return time.Unix(0, now) }
 	var err error
-	if f.Server, err = NewServer(f.own.host, f.own.Relay, o); err != nil {
+	if f.Server, err = NewServer(f.serverRelay.host, f.serverRelay.Relay, o); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range change {
-		c(f.Server)
+	for _, modify := range beforeRun {
+		modify(f.Server)
 	}
 	wiretest.Run(t, f.Server)
 	p2ptest.Connect(t, f.client, f.host)
 	return f
 }
 
-// addPeers connects n relays to the server's.
-func (f fixture) addPeers(t *testing.T, n int) (peers []*relayer) {
+// addPeers connects n relays to the server's relay.
+func (f fixture) addPeers(t *testing.T, n int) (peers []*testRelay) {
 	t.Helper()
 	for range n {
-		peers = append(peers, newRelayer(t))
+		peers = append(peers, newTestRelay(t))
 		p2ptest.Connect(t, peers[len(peers)-1].host, f.host)
 	}
 	for _, topic := range []string{shard0, shard3} {
-		if err := f.own.WaitMesh(p2ptest.Deadline(t), topic, n); err != nil {
+		if err := f.serverRelay.WaitMesh(p2ptest.Deadline(t), topic, n); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return peers
 }
 
-// Messages and requests, with the field numbers of the specification.
+// These helpers encode messages and requests (v2, v3) with the field numbers of the specification.
 
 func unstamped(payload string) wiretest.Fields {
 	return wiretest.Fields{}.Text(1, payload).Text(2, toychat)
@@ -131,7 +131,7 @@ func v2(topic string, m wiretest.Fields) wiretest.Fields {
 	return withID.Bytes(2, wiretest.Fields{}.Text(1, topic).Bytes(2, m))
 }
 
-// An answer is a response of either version. code is is_success in 2.0.0-beta1.
+// An answer is a response of either protocol version. In 2.0.0-beta1, code holds the field is_success.
 type answer struct {
 	id    string
 	code  uint64
