@@ -46,7 +46,7 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-func TestFormat(t *testing.T) { golden.Equal(t, "testdata/few.corpus", encode(t, samples()...)) }
+func TestFormatIsStable(t *testing.T) { golden.Equal(t, "testdata/few.corpus", encode(t, samples()...)) }
 
 // TestTruncated cuts a file at every byte, also between records and before the end
 // mark.
@@ -82,7 +82,7 @@ func TestTruncated(t *testing.T) {
 	}
 }
 
-func TestDamaged(t *testing.T) {
+func TestReadDetectsEveryBitFlip(t *testing.T) {
 	data := encode(t, samples()...)
 	for i := range data {
 		for bit := range 8 {
@@ -95,7 +95,7 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-func TestRecordsOutOfPlace(t *testing.T) {
+func TestReadDetectsMisplacedRecords(t *testing.T) {
 	a, b := record(1, "first"), record(2, "other")
 	data := encode(t, a, b)
 	begin, size := int64(len(header)), a.size()
@@ -117,7 +117,7 @@ func TestRecordsOutOfPlace(t *testing.T) {
 	}
 }
 
-func TestForeign(t *testing.T) {
+func TestReadRefusesInvalidFiles(t *testing.T) {
 	var zipped bytes.Buffer
 	z := gzip.NewWriter(&zipped)
 	if _, err := z.Write(encode(t, samples()...)); err != nil {
@@ -164,7 +164,7 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-func TestReadFails(t *testing.T) {
+func TestReadReturnsIOError(t *testing.T) {
 	readErr := errors.New("disk is gone")
 	data := encode(t, samples()...)
 	for n := range len(data) {
@@ -178,7 +178,7 @@ func TestReadFails(t *testing.T) {
 	}
 }
 
-func TestReadStops(t *testing.T) {
+func TestReadStopsOnBreak(t *testing.T) {
 	n := 0
 	for _, err := range Read(bytes.NewReader(encode(t, samples()...)), "FILE") {
 		if err != nil {

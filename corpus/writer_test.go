@@ -69,7 +69,7 @@ func TestCloseWritesWhatIsQueued(t *testing.T) {
 	}
 }
 
-func TestReachesTheFileWithinASecond(t *testing.T) {
+func TestRecordIsFlushedWithinASecond(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	synctest.Test(t, func(t *testing.T) {
 		w, err := Create(Options{Path: path})
@@ -163,7 +163,7 @@ func TestRotation(t *testing.T) {
 }
 
 // A record that fits exactly stays in the current file. A record that is one byte longer starts a new file.
-func TestFileIsFullToTheByte(t *testing.T) {
+func TestRotationAtExactSize(t *testing.T) {
 	for extra := range 2 {
 		o := Options{Path: filepath.Join(t.TempDir(), "x.corpus"), MaxBytes: MinMaxBytes}
 		w := newWriter(t, o)
@@ -183,7 +183,7 @@ func TestFileIsFullToTheByte(t *testing.T) {
 	}
 }
 
-func TestRestartKeepsWhatIsThere(t *testing.T) {
+func TestRestartRotatesOldFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	for i := range 3 {
 		w := newWriter(t, Options{Path: path, Files: 2})
@@ -198,7 +198,7 @@ func TestRestartKeepsWhatIsThere(t *testing.T) {
 }
 
 // A killed Writer may leave its file cut at any byte. Create repairs the file and keeps its complete records.
-func TestMend(t *testing.T) {
+func TestRepair(t *testing.T) {
 	data := encode(t, samples()...)
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	for n := len(header); n <= len(data); n++ {
@@ -217,7 +217,7 @@ func TestMend(t *testing.T) {
 }
 
 // Create repairs truncation, but rotates a corrupt file unchanged.
-func TestMendLeavesDamage(t *testing.T) {
+func TestRepairLeavesCorruption(t *testing.T) {
 	data := encode(t, samples()...)
 	data[len(header)+10] ^= 1
 	path := filepath.Join(t.TempDir(), "x.corpus")
@@ -232,7 +232,7 @@ func TestMendLeavesDamage(t *testing.T) {
 	}
 }
 
-func TestForeignFilesStay(t *testing.T) {
+func TestCreateLeavesNonCorpusFiles(t *testing.T) {
 	for _, name := range []string{"x.corpus", "x.corpus.1"} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "x.corpus")

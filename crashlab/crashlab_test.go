@@ -9,7 +9,7 @@ import (
 )
 
 // In the combination Example, both the producer and the consumer die.
-func TestExample(t *testing.T) {
+func TestExampleSteps(t *testing.T) {
 	type row struct{ actor, event, order, pending, inbox, effects string }
 	want := []row{
 		{"Producer", "Opens a transaction for order-demo.", "Absent", "No", "No", "0"},
@@ -139,7 +139,7 @@ func TestTotals(t *testing.T) {
 }
 
 // The consumer here has an inbox and does not crash. want has a row for each producer crash.
-func TestProducer(t *testing.T) {
+func TestProducerCrashes(t *testing.T) {
 	for producer, want := range map[string][4][3]int{
 		DualWrite: {{1, 1, 0}, {1, 1, 0}, {0, 0, 1}, {1, 1, 0}},
 		Outbox:    {{1, 1, 0}, {1, 1, 0}, {1, 1, 0}, {2, 1, 0}},

@@ -124,7 +124,7 @@ func TestBurstReachesGoWaku(t *testing.T) {
 	}
 }
 
-func TestBurstTakesOneStream(t *testing.T) {
+func TestBurstUsesOneStream(t *testing.T) {
 	t.Parallel()
 	for agent, probe := range map[string]time.Duration{"js-waku": time.Hour, "nwaku-v0.38.1": time.Hour, "unknown": time.Millisecond} {
 		s := newServer(t, Options{Probe: probe}.ForWaku())
@@ -137,7 +137,7 @@ func TestBurstTakesOneStream(t *testing.T) {
 }
 
 // Without Options.Probe, the server switches to one stream per push when a client closes a stream.
-func TestHabitIsLearned(t *testing.T) {
+func TestReadHabitIsLearned(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{})
 	f := newForeign(t, s, "unknown", asGoWaku(func() bool { return true }))
@@ -146,7 +146,7 @@ func TestHabitIsLearned(t *testing.T) {
 	f.checkBurst(t, s, 1, 50)
 }
 
-func TestRefusedPushIsGivenUp(t *testing.T) {
+func TestResetPushIsRetriedThenDropped(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{})
 	var allowed atomic.Bool

@@ -110,7 +110,7 @@ func TestProveNodes(t *testing.T) {
 	}
 }
 
-func TestOrders(t *testing.T) {
+func TestPlannedOrdersAndKills(t *testing.T) {
 	for _, nodes := range []bool{false, true} {
 		all, kills, lateAcks := planOrders(nodes), 0, 0
 		for _, o := range all {

@@ -55,7 +55,7 @@ func TestBrokerHangs(t *testing.T) {
 }
 
 // The program keeps an operator's changes to the stream, and creates the stream again if it is gone.
-func TestStreamIsTheOperators(t *testing.T) {
+func TestStreamConfigIsKept(t *testing.T) {
 	s := newSystem(t)
 	s.stop()
 	js, err := jetstream.New(s.conn)

@@ -202,10 +202,10 @@ func TestManual(t *testing.T) {
 	s.stop()
 }
 
-// TestKilled kills the program as soon as the broker has received the last invoice of a round, whether or not the
-// outbox has recorded that. In the first round, SQL triggers keep the outbox from recording any publication, so that
-// all invoices of that round are published twice.
-func TestKilled(t *testing.T) {
+// The program is killed as soon as the broker has received the last invoice of a round, whether or not the outbox has
+// recorded that. In the first round, SQL triggers keep the outbox from recording any publication, so that all invoices
+// of that round are published twice.
+func TestKillsKeepInvoicesExactlyOnce(t *testing.T) {
 	s := newSystem(t)
 	published, err := s.conn.SubscribeSync("invoices") // also sees the duplicates that JetStream drops
 	check(t, err)

@@ -26,7 +26,7 @@ func TestEachOrderHasOneInvoice(t *testing.T) {
 	}
 }
 
-func TestKillsLoseAndDoubleNothing(t *testing.T) {
+func TestKillsLoseAndDuplicateNothing(t *testing.T) {
 	testutil.Slow(t)
 	s := settings{minKills: 10, killInterval: time.Second, orderInterval: 10 * time.Millisecond}
 	if err := demonstrate(t.Context(), s); err != nil {
