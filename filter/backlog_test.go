@@ -51,7 +51,8 @@ func TestBacklogOfManyPeers(t *testing.T) {
 func TestDefaultQueueIsBoundedByMemory(t *testing.T) {
 	for size, want := range map[int]int{100: 8192, 7 << 10: 1024, message.DefaultMaxSize: 64, 1 << 20: 64} {
 		s := newServer(t, Options{})
-		q, data := s.liveBacklog.newQueue(s.opts.Queue), make([]byte, size)
+		q := s.liveBacklog.newQueue(s.opts.Queue)
+		data := make([]byte, size)
 		for q.push(&frame{data: data}) {
 		}
 		if got := q.frames.Len(); got != want {

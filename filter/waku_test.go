@@ -202,7 +202,8 @@ func TestQueueBytes(t *testing.T) {
 func TestAnswersOnTheWire(t *testing.T) {
 	t.Parallel()
 	s, client := newServer(t, Options{RequestRate: 1e-9, RequestBurst: 6}), p2ptest.Host(t)
-	id, many := wiretest.Fields{}.Text(1, "id"), subscription
+	id := wiretest.Fields{}.Text(1, "id")
+	many := subscription
 	for _, topic := range topics(100) {
 		many = many.Text(11, topic)
 	}

@@ -112,7 +112,8 @@ func TestProveNodes(t *testing.T) {
 
 func TestPlannedOrdersAndKills(t *testing.T) {
 	for _, nodes := range []bool{false, true} {
-		all, kills, lateAcks := planOrders(nodes), 0, 0
+		all := planOrders(nodes)
+		kills, lateAcks := 0, 0
 		for _, o := range all {
 			if o.Early {
 				continue
