@@ -23,7 +23,7 @@ func Example() {
 		log.Fatal(err)
 	}
 	w.Record(corpus.Record{At: time.Unix(1, 0), Topic: "/waku/2/rs/0/0", Message: []byte("hello")})
-	if err := w.Close(); err != nil { // a node would run w.Run until now
+	if err := w.Close(); err != nil { // writes the queued record; a node would also run w.Run
 		log.Fatal(err)
 	}
 

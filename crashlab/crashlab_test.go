@@ -107,7 +107,8 @@ func TestFormulaAgrees(t *testing.T) {
 	}
 }
 
-// TestTotals counts the verdicts of the NoDedup and Inbox consumers, and lists the designs for which Holds is true.
+// TestTotals counts the verdicts of the NoDedup and Inbox consumers, and lists the designs that give exactly one effect
+// whatever the crashes. A design is a combination without its crashes and extra deliveries.
 func TestTotals(t *testing.T) {
 	got := make(map[string]map[Verdict]int)
 	var safeDesigns []string

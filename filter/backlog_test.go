@@ -34,6 +34,7 @@ func TestBacklogOfManyPeers(t *testing.T) {
 		for q.push(&frame{data: data}) {
 		}
 	}
+	// Once the backlog holds the bytes of 32 full queues, each peer's limit falls to a 16th.
 	if got, maxCopies := drain(), 32*perQueue+peers*perQueue/16; got > maxCopies || got < peers*perQueue/16 {
 		t.Errorf("%d different messages waited, want at most %d and a share for each peer", got, maxCopies)
 	}
@@ -83,7 +84,7 @@ func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 		l := newLight(t, s)
 		l.subscribe(t, s.host, topicA, content)
 		var absence backfill.Absence
-		absence.End(true)
+		absence.End(true) // as after a restart of the node
 		ctx := absence.Mark(t.Context())
 		matchAndPush := func(i int, arrival message.Arrival) {
 			env := newMessageOn(t, topicA, content, i, 100_000)

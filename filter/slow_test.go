@@ -72,7 +72,7 @@ func TestStalledStreamIsReplaced(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				const burst, inWindow = 20, 2
+				const burst, inWindow = 20, 2 // inWindow pushes fit in the stream's flow-control window
 				s := newServer(t, Options{Timeout: c.timeout, TTL: time.Hour})
 				client := subscribeSlow(t, p2ptest.Host(t), s, time.Hour, 0)
 				for i := range burst {

@@ -23,35 +23,35 @@ import (
 
 // The tests of this file build and read frames by the field numbers of the specification.
 
-var subscription = wiretest.Fields{}.Text(1, "id").Varint(2, 1).Text(10, topicA).Text(11, content)
+var subscribeRequest = wiretest.Fields{}.Text(1, "id").Varint(2, 1).Text(10, topicA).Text(11, content)
 
-// A foreign is a subscribed client that imitates another Waku implementation.
-type foreign struct {
+// A foreignClient is a subscribed client that imitates another Waku implementation.
+type foreignClient struct {
 	host            host.Host
 	pushes          chan []byte
 	streams, resets atomic.Int32
 }
 
 // newForeign subscribes a client with a libp2p agent string. handle serves its push streams.
-func newForeign(t *testing.T, s server, agent string, handle func(*foreign, network.Stream)) *foreign {
+func newForeign(t *testing.T, s server, agent string, handle func(*foreignClient, network.Stream)) *foreignClient {
 	t.Helper()
 	h, err := libp2p.New(libp2p.NoListenAddrs, libp2p.UserAgent(agent), libp2p.DisableRelay(), libp2p.DisableMetrics(), p2ptest.Transport(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = h.Close() })
-	f := &foreign{host: h, pushes: make(chan []byte, 1000)}
+	f := &foreignClient{host: h, pushes: make(chan []byte, 1000)}
 	h.SetStreamHandler("/vac/waku/filter-push/2.0.0-beta1", func(st network.Stream) {
 		f.streams.Add(1)
 		handle(f, st)
 	})
-	if code := wiretest.Ask(t, h, s.host, "/vac/waku/filter-subscribe/2.0.0-beta1", subscription).Varint(t, 10); code != 200 {
+	if code := wiretest.Ask(t, h, s.host, "/vac/waku/filter-subscribe/2.0.0-beta1", subscribeRequest).Varint(t, 10); code != 200 {
 		t.Fatalf("subscribe: status %d", code)
 	}
 	return f
 }
 
-func (f *foreign) read(r *bufio.Reader) bool {
+func (f *foreignClient) read(r *bufio.Reader) bool {
 	size, err := binary.ReadUvarint(r)
 	if err != nil {
 		return false
@@ -65,14 +65,14 @@ func (f *foreign) read(r *bufio.Reader) bool {
 }
 
 // asJSWaku reads until the stream ends, and never closes it.
-func asJSWaku(f *foreign, st network.Stream) {
+func asJSWaku(f *foreignClient, st network.Stream) {
 	for r := bufio.NewReader(st); f.read(r); {
 	}
 }
 
 // asGoWaku returns a handler that reads one push and closes the stream, or resets it if allow returns false.
-func asGoWaku(allow func() bool) func(*foreign, network.Stream) {
-	return func(f *foreign, st network.Stream) {
+func asGoWaku(allow func() bool) func(*foreignClient, network.Stream) {
+	return func(f *foreignClient, st network.Stream) {
 		if !allow() {
 			f.resets.Add(1)
 			_ = st.Reset()
@@ -84,7 +84,7 @@ func asGoWaku(allow func() bool) func(*foreign, network.Stream) {
 }
 
 // checkBurst pushes the messages [from, to) at once, and checks that f receives them in order.
-func (f *foreign) checkBurst(t *testing.T, s server, from, to int) {
+func (f *foreignClient) checkBurst(t *testing.T, s server, from, to int) {
 	t.Helper()
 	for i := from; i < to; i++ {
 		s.matchAndPush(t, newMessage(t, topicA, i, 10))
@@ -170,7 +170,7 @@ func TestQueueBytes(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{Timeout: time.Hour}.ForWaku())
 	opened, unblock := make(chan struct{}, 100), make(chan struct{})
-	f := newForeign(t, s, "go-waku", func(f *foreign, st network.Stream) {
+	f := newForeign(t, s, "go-waku", func(f *foreignClient, st network.Stream) {
 		opened <- struct{}{}
 		<-unblock
 		_ = st.Close()
@@ -184,7 +184,7 @@ func TestQueueBytes(t *testing.T) {
 	if got := s.Stats(); got.Waiting != 64 || got.Dropped[DropQueue] != 6 {
 		t.Errorf("%+v", got)
 	}
-	wiretest.Ask(t, f.host, s.host, SubscribeProtocol, wiretest.Fields{}.Text(1, "id").Varint(2, 3))
+	wiretest.Ask(t, f.host, s.host, SubscribeProtocol, wiretest.Fields{}.Text(1, "id").Varint(2, 3)) // UNSUBSCRIBE_ALL
 	close(unblock)
 	_ = s.Close() // waits until the queue is emptied
 	if left := s.liveBacklog.totalBytes.Load(); left != 0 {
@@ -199,11 +199,12 @@ func TestQueueBytes(t *testing.T) {
 	}
 }
 
+// Field 2 of a request is its type: 0 or absent is a ping, 1 subscribes, 2 unsubscribes, 3 unsubscribes from all.
 func TestAnswersOnTheWire(t *testing.T) {
 	t.Parallel()
 	s, client := newServer(t, Options{RequestRate: 1e-9, RequestBurst: 6}), p2ptest.Host(t)
 	id := wiretest.Fields{}.Text(1, "id")
-	many := subscription
+	many := subscribeRequest
 	for _, topic := range topics(100) {
 		many = many.Text(11, topic)
 	}
@@ -215,7 +216,7 @@ func TestAnswersOnTheWire(t *testing.T) {
 	}{
 		{id, "id", 404, "peer has no subscriptions"},
 		{many, "id", 400, "exceeds maximum content topics: 100"},
-		{subscription, "id", 200, "OK"},
+		{subscribeRequest, "id", 200, "OK"},
 		{id.Varint(2, 2).Text(10, topicB).Text(11, content), "id", 404, "peer has no subscriptions"},
 		{wiretest.Fields{}.Text(1, ""), "", 400, "request id is empty"},
 		{wiretest.Fields{0xff}, "N/A", 400, "malformed"},
@@ -234,8 +235,8 @@ func TestAnswersOnTheWire(t *testing.T) {
 	}
 }
 
-// nwaku's server pushes over one stream and writes empty fields. go-waku's opens a stream for each push,
-// and does not wait for one to end.
+// nwaku's server pushes over one stream and writes empty fields. go-waku's server opens a stream for each push,
+// and does not wait for the previous stream to end.
 func TestClientOfForeignServers(t *testing.T) {
 	t.Parallel()
 	l, server := newLight(t), p2ptest.Host(t)

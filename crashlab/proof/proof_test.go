@@ -63,17 +63,17 @@ func everyNth(t *testing.T, n int, all []orderPlan) (some []orderPlan) {
 	return some
 }
 
-// TestProve proves a few orders, and shows that the proof can fail and can be interrupted.
+// TestProve runs a few orders with real processes, and checks that a proof can fail and can be interrupted.
 func TestProve(t *testing.T) {
 	p := prepare(t, Options{})
 	for _, o := range prove(t, p, everyNth(t, 29, planOrders(false))) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
 	}
 
-	doubled, unreached := planOrder(crashlab.Example), planOrder(crashlab.Example)
-	doubled.want.Effects = 2
+	wrongModel, unreached := planOrder(crashlab.Example), planOrder(crashlab.Example)
+	wrongModel.want.Effects = 2
 	unreached.processes[0].crashPoint = "delivery.nowhere"
-	failed := prove(t, p, []orderPlan{doubled, unreached})
+	failed := prove(t, p, []orderPlan{wrongModel, unreached})
 	for i, want := range []string{
 		"the databases are not as the model says\npublications 2, deliveries 4, effects 1\n\n 1. producer    commits the order\n",
 		"producer did not come to delivery.nowhere",

@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-const failedSQL = "SELECT count(*) > 0 FROM delivery_history WHERE what = 'failed'"
+const anyAttemptFailedSQL = "SELECT count(*) > 0 FROM delivery_history WHERE what = 'failed'"
 
 func (s *system) requireAnnounced(want ...string) {
 	s.Helper()
@@ -23,14 +23,14 @@ func (s *system) requireAnnounced(want ...string) {
 // The program starts, bills and stops without its broker. It announces the invoices when the broker is back.
 func TestBrokerIsDown(t *testing.T) {
 	s := newSystem(t)
-	s.stop()
-	check(t, s.server.Process.Kill())
-	_ = s.server.Wait()
+	s.stopProgram()
+	check(t, s.broker.Process.Kill())
+	_ = s.broker.Wait()
 
 	s.startProgram()
 	s.postOrder(1)
-	s.await(failedSQL)
-	s.stop()
+	s.await(anyAttemptFailedSQL)
+	s.stopProgram()
 	s.startProgram()
 	s.postOrder(2)
 	s.await("SELECT count(*) = 2 FROM invoices")
@@ -44,20 +44,20 @@ func TestBrokerHangs(t *testing.T) {
 	s := newSystem(t)
 	s.postOrder(1)
 	s.requireAnnounced(`{"order": 1}`)
-	check(t, s.server.Process.Signal(syscall.SIGSTOP))
+	check(t, s.broker.Process.Signal(syscall.SIGSTOP))
 	s.postOrder(2)
 	s.await("SELECT count(*) > 0 FROM delivery_work WHERE attempts > 0 AND queue IN (SELECT id FROM delivery_queues WHERE outgoing)")
-	s.stop()
+	s.stopProgram()
 
 	s.startProgram()
-	check(t, s.server.Process.Signal(syscall.SIGCONT))
+	check(t, s.broker.Process.Signal(syscall.SIGCONT))
 	s.requireAnnounced(`{"order": 1}`, `{"order": 2}`)
 }
 
 // The program keeps an operator's changes to the stream, and creates the stream again if it is gone.
 func TestStreamConfigIsKept(t *testing.T) {
 	s := newSystem(t)
-	s.stop()
+	s.stopProgram()
 	js, err := jetstream.New(s.conn)
 	check(t, err)
 	want := jetstream.StreamConfig{Name: "INVOICES", Subjects: []string{"invoices", "refunds"}, MaxAge: 90 * 24 * time.Hour, MaxBytes: 1 << 20}

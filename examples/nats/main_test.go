@@ -74,7 +74,7 @@ type system struct {
 	dir                     string
 	brokerPort              int
 	brokerAddr, programAddr string
-	server, program         *exec.Cmd
+	broker, program         *exec.Cmd
 	db                      *sql.DB
 	conn                    *nats.Conn
 }
@@ -94,21 +94,21 @@ func newSystem(t *testing.T) *system {
 func (s *system) startBroker() {
 	server, err := exec.LookPath("nats-server")
 	if err != nil {
-		server, err = exec.LookPath("/usr/sbin/nats-server") // Debian's
+		server, err = exec.LookPath("/usr/sbin/nats-server") // Debian installs it here
 	}
 	if err != nil && os.Getenv("MSGPATH_REQUIRE_NATS") == "" {
 		s.Skip("SKIPPED: install nats-server to run this test")
 	}
 	check(s.T, err)
 	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(readManual(s.T))[1])
-	s.server, s.brokerAddr = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", strconv.Itoa(s.brokerPort))...)
+	s.broker, s.brokerAddr = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", strconv.Itoa(s.brokerPort))...)
 	s.conn, err = nats.Connect(s.brokerAddr, nats.NoReconnect())
 	check(s.T, err)
 	s.Cleanup(s.conn.Close)
 }
 
-// stop sends SIGTERM to the program, and requires a clean exit well before delivery.DefaultTimeout.
-func (s *system) stop() {
+// stopProgram sends SIGTERM, and requires a clean exit well before delivery.DefaultTimeout.
+func (s *system) stopProgram() {
 	s.Helper()
 	program := s.program
 	check(s.T, program.Process.Signal(syscall.SIGTERM))
@@ -162,7 +162,7 @@ func (s *system) await(query string) {
 	}
 }
 
-// announced waits until nothing is pending, and returns the payloads in the stream.
+// announced waits until no delivery work is pending, and returns the payloads in the JetStream stream INVOICES.
 func (s *system) announced() (payloads []string) {
 	s.await("SELECT count(*) = 0 FROM delivery_work")
 	ctx := s.Context()
@@ -178,7 +178,7 @@ func (s *system) announced() (payloads []string) {
 	return payloads
 }
 
-// TestManual runs the request of docs/delivery.md. TestDocumentShowsThisCode in examples/orders checks the page's excerpts.
+// TestManual runs the curl command of docs/delivery.md. TestDocumentShowsThisCode in examples/orders checks its Go code.
 func TestManual(t *testing.T) {
 	s := newSystem(t)
 	curl := strings.ReplaceAll(regexp.MustCompile(`(?m)^curl .*`).FindString(readManual(t)),
@@ -199,7 +199,7 @@ func TestManual(t *testing.T) {
 	if page, err := s.request("GET", "/metrics", "", ""); !strings.Contains(page, `msgpath_delivery_work_total{outcome="published"} 1`) {
 		t.Errorf("got the metrics %s, %v", page, err)
 	}
-	s.stop()
+	s.stopProgram()
 }
 
 // The program is killed as soon as the broker has received the last invoice of a round, whether or not the outbox has

@@ -21,7 +21,7 @@ const (
 	shard0  = "/waku/2/rs/7/0"
 	shard3  = "/waku/2/rs/7/3"
 	toychat = "/toychat/2/huilong/proto" // a content topic that js-waku's tests map to shard 3 of 8
-	now     = 1767225600000000001
+	now     = 1767225600000000001        // the server's clock, in Unix nanoseconds
 )
 
 // A testRelay is a running relay of a Waku network, with the messages that it has handed to its store.
@@ -116,7 +116,8 @@ func (f fixture) addPeers(t *testing.T, n int) (peers []*testRelay) {
 	return peers
 }
 
-// These helpers encode messages and requests (v2, v3) with the field numbers of the specification.
+// These helpers use the field numbers of the specification. stamped and unstamped encode a message with and without a
+// timestamp. v3 and v2 encode a request of lightpush 3.0.0 and 2.0.0-beta1.
 
 func unstamped(payload string) wiretest.Fields {
 	return wiretest.Fields{}.Text(1, payload).Text(2, toychat)
