@@ -62,7 +62,7 @@ func TestDefaultQueueIsBoundedByMemory(t *testing.T) {
 	}
 }
 
-func TestBurstReachesPromptClient(t *testing.T) {
+func TestBurstReachesFastClient(t *testing.T) {
 	s := newServer(t, Options{})
 	l := newLight(t, s)
 	l.subscribe(t, s.host, "topic", "content")

@@ -137,7 +137,7 @@ func TestBurstUsesOneStream(t *testing.T) {
 }
 
 // Without Options.Probe, the server switches to one stream per push when a client closes a stream.
-func TestReadHabitIsLearned(t *testing.T) {
+func TestServerLearnsToOpenAStreamPerPush(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{})
 	f := newForeign(t, s, "unknown", asGoWaku(func() bool { return true }))
@@ -160,7 +160,7 @@ func TestResetPushIsRetriedThenDropped(t *testing.T) {
 	f.checkBurst(t, s, 1, 2)
 }
 
-func TestMplexNeedsOneStream(t *testing.T) {
+func TestMplexClientIsAssumedToReadAllPushes(t *testing.T) {
 	if got := habitOf("/mplex/6.7.0", "go-waku", true); got != readsAll {
 		t.Errorf("habit %d", got)
 	}
