@@ -91,7 +91,8 @@ func TestStalledStreamIsReplaced(t *testing.T) {
 	}
 }
 
-// Each push exceeds the stream's flow-control window, so every write blocks, as it does for a dead mplex client.
+// The client never reads and each push exceeds the stream's flow-control window, so every write blocks. This imitates
+// a dead client whose connection stays open, as can happen with mplex, a multiplexer without pings.
 func TestTimeoutBoundsRemovalOfDeadClient(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		s := newServer(t, Options{Timeout: time.Second, Unreachable: 5 * time.Second})

@@ -136,7 +136,7 @@ func TestBurstUsesOneStream(t *testing.T) {
 	}
 }
 
-// Without Options.Probe, the server switches to one stream per push when a client closes a stream.
+// Without Options.Probe, the server switches to one stream per push when a client of unknown type closes a stream.
 func TestServerLearnsToOpenAStreamPerPush(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, Options{})
