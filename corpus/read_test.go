@@ -46,7 +46,9 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-func TestFormatIsStable(t *testing.T) { golden.Equal(t, "testdata/few.corpus", encode(t, samples()...)) }
+func TestFormatIsStable(t *testing.T) {
+	golden.Equal(t, "testdata/few.corpus", encode(t, samples()...))
+}
 
 // TestTruncated cuts a file at every byte, also between records and before the end
 // mark.
