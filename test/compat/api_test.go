@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/releases"
 )
 
-// breaks returns apidiff's incompatible changes. A key is a package and a name in it, as
+// breaks returns apidiff's incompatible changes. Each key is a package and a name in it, as
 // "relay Stats.Causes", or "relay *" for a whole package.
 func breaks(before, after api) map[string]string {
 	found := make(map[string]string)
@@ -40,8 +40,9 @@ var (
 	documentedName = regexp.MustCompile("`([^`]+)`")
 )
 
-// undocumented compares breaks with a Markdown table of packages, names and replacements.
-func undocumented(found map[string]string, table string) (problems []string) {
+// compareWithTable compares the breaks in found with a Markdown table of packages, names and replacements.
+// It returns the breaks that the table lacks, and the listed names that did not break.
+func compareWithTable(found map[string]string, table string) (problems []string) {
 	unlisted := maps.Clone(found)
 	for _, row := range documentedRow.FindAllStringSubmatch(table, -1) {
 		for _, name := range documentedName.FindAllStringSubmatch(row[2], -1) {
@@ -61,36 +62,36 @@ func undocumented(found map[string]string, table string) (problems []string) {
 
 func TestAPIKeepsLastRelease(t *testing.T) {
 	last := releases.All()[len(releases.All())-1]
-	old := unpack(t, release(t, last))
+	old := unpack(t, releaseFiles(t, last))
 	oldCounters, counters := filepath.Join(old, "counters"), filepath.Join(root, "counters")
 	found := breaks(loadAPI(t, "", old, oldCounters), loadAPI(t, "", root, counters))
 	maps.Copy(found, breaks(loadAPI(t, "msgpathcounters", oldCounters), loadAPI(t, "msgpathcounters", counters)))
 	if len(found) > 0 {
-		t.Errorf("incompatible with release %s; restore and deprecate:\n%s", last, strings.Join(undocumented(found, ""), "\n"))
+		t.Errorf("incompatible with release %s; restore and deprecate:\n%s", last, strings.Join(compareWithTable(found, ""), "\n"))
 	}
 }
 
 func TestAPIBreaksSinceFirstReleaseAreDocumented(t *testing.T) {
 	first := releases.All()[0]
-	old := unpack(t, release(t, first))
+	old := unpack(t, releaseFiles(t, first))
 	table, err := os.ReadFile("not-restored.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := breaks(loadAPI(t, "", old, filepath.Join(old, "counters")), loadAPI(t, "", root, filepath.Join(root, "counters")))
-	if problems := undocumented(found, string(table)); len(problems) > 0 {
+	if problems := compareWithTable(found, string(table)); len(problems) > 0 {
 		t.Errorf("not-restored.md disagrees with apidiff against %s:\n%s", first, strings.Join(problems, "\n"))
 	}
 }
 
 func TestAPICheckCanFail(t *testing.T) {
-	before := loadAPI(t, "", unpack(t, tree(map[string]string{
+	before := loadAPI(t, "", unpack(t, mapFS(map[string]string{
 		"go.mod":          "module " + module + "\ngo 1.26",
 		"a/a.go":          "package a; const C = 1; type S struct{}; func (*S) M() {}; func F(int) {}; func Kept() {}",
 		"b/b.go":          "package b",
 		"internal/c/c.go": "package c",
 	})))
-	after := loadAPI(t, "", unpack(t, tree(map[string]string{
+	after := loadAPI(t, "", unpack(t, mapFS(map[string]string{
 		"go.mod": "module " + module + "\ngo 1.26",
 		"a/a.go": "package a; const C = 2; type S struct{ L []int }; func F(bool) {}; func Kept() {}; func Added() {}",
 	})))
@@ -99,7 +100,7 @@ func TestAPICheckCanFail(t *testing.T) {
 		t.Errorf("breaks %q, want %q", got, want)
 	}
 	const table = "| `a` | `C`, `F`, `S`, `Kept` | `Added` |\n| `b` | `*` | |\n" // b lacks a replacement
-	if got, want := undocumented(found, table), []string{"a Kept: listed, but compatible", "a S.M: removed", "b *: removed"}; !slices.Equal(got, want) {
+	if got, want := compareWithTable(found, table), []string{"a Kept: listed, but compatible", "a S.M: removed", "b *: removed"}; !slices.Equal(got, want) {
 		t.Errorf("problems %q, want %q", got, want)
 	}
 }

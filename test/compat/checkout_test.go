@@ -14,8 +14,8 @@ import (
 
 const root = "../.."
 
-// underMakeCompat skips a test that needs the git history or compiles other programs.
-func underMakeCompat(t *testing.T) {
+// skipUnlessCompat skips the test outside "make compat". It guards tests that need git history or compile programs.
+func skipUnlessCompat(t *testing.T) {
 	t.Helper()
 	if os.Getenv("MSGPATH_COMPAT_TESTS") == "" {
 		t.Skip("runs in make compat")
@@ -34,9 +34,9 @@ func filesAt(commit string) (fs.FS, error) {
 	return zip.NewReader(bytes.NewReader(data), int64(len(data)))
 }
 
-func release(t *testing.T, commit string) fs.FS {
+func releaseFiles(t *testing.T, commit string) fs.FS {
 	t.Helper()
-	underMakeCompat(t)
+	skipUnlessCompat(t)
 	files, err := filesAt(commit)
 	if err != nil {
 		t.Fatal(err)
@@ -44,8 +44,7 @@ func release(t *testing.T, commit string) fs.FS {
 	return files
 }
 
-// tree returns files with the given names and contents.
-func tree(contents map[string]string) fs.FS {
+func mapFS(contents map[string]string) fs.FS {
 	files := make(fstest.MapFS)
 	for name, text := range contents {
 		files[name] = &fstest.MapFile{Data: []byte(text)}

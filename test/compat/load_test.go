@@ -37,7 +37,7 @@ func loadAPI(t *testing.T, tags string, dirs ...string) api {
 			t.Fatalf("cannot list the packages in %s: %v", dir, err)
 		}
 		for p := range packages.Postorder(public) {
-			if p.Types, err = declarations(p); err != nil {
+			if p.Types, err = typeCheck(p); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -48,14 +48,14 @@ func loadAPI(t *testing.T, tags string, dirs ...string) api {
 	return all
 }
 
-// Releases share most dependencies, which are checked once.
+// Releases share most dependencies, so type-checked packages are cached.
 var (
-	positions = token.NewFileSet()
-	checked   = make(map[string]*types.Package) // by files and imported packages
+	fileSet = token.NewFileSet()
+	checked = make(map[string]*types.Package) // keyed by path, files and imported packages
 )
 
-// declarations type-checks a package whose imports have their Types.
-func declarations(p *packages.Package) (*types.Package, error) {
+// typeCheck type-checks the declarations of p. The Types of p's imports must be set already.
+func typeCheck(p *packages.Package) (*types.Package, error) {
 	if p.PkgPath == "unsafe" {
 		return types.Unsafe, nil
 	}
@@ -68,20 +68,20 @@ func declarations(p *packages.Package) (*types.Package, error) {
 	}
 	var files []*ast.File
 	for _, name := range p.GoFiles {
-		file, err := parser.ParseFile(positions, name, nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(fileSet, name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
 		files = append(files, file)
 	}
-	config := types.Config{IgnoreFuncBodies: true, Importer: imports(p.Imports)}
-	result, err := config.Check(p.PkgPath, positions, files, nil)
+	config := types.Config{IgnoreFuncBodies: true, Importer: importer(p.Imports)}
+	result, err := config.Check(p.PkgPath, fileSet, files, nil)
 	if err == nil {
 		checked[key] = result
 	}
 	return result, err
 }
 
-type imports map[string]*packages.Package
+type importer map[string]*packages.Package
 
-func (i imports) Import(path string) (*types.Package, error) { return i[path].Types, nil }
+func (i importer) Import(path string) (*types.Package, error) { return i[path].Types, nil }

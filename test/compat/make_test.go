@@ -41,16 +41,16 @@ func lostTargets(t *testing.T, released fs.FS, dir string) (lost []string) {
 
 func TestReleasedMakeTargets(t *testing.T) {
 	for _, commit := range releases.All() {
-		if lost := lostTargets(t, release(t, commit), root); len(lost) > 0 {
+		if lost := lostTargets(t, releaseFiles(t, commit), root); len(lost) > 0 {
 			t.Errorf("release %s has the make targets %v: add them to deprecated.mk", commit, lost)
 		}
 	}
 }
 
 func TestMakeCheckCanFail(t *testing.T) {
-	underMakeCompat(t)
-	released := tree(map[string]string{"Makefile": "help: ## a\nalias: ## b\nempty: ## c\ngone: ## d\nprivate:\n"})
-	dir := unpack(t, tree(map[string]string{"Makefile": "help:\n\ttrue\n.PHONY: empty\ninclude old.mk\n", "old.mk": "alias: help\n"}))
+	skipUnlessCompat(t)
+	released := mapFS(map[string]string{"Makefile": "help: ## a\nalias: ## b\nempty: ## c\ngone: ## d\nprivate:\n"})
+	dir := unpack(t, mapFS(map[string]string{"Makefile": "help:\n\ttrue\n.PHONY: empty\ninclude old.mk\n", "old.mk": "alias: help\n"}))
 	if got, want := lostTargets(t, released, dir), []string{"empty", "gone"}; !slices.Equal(got, want) {
 		t.Errorf("lost targets %v, want %v", got, want)
 	}

@@ -12,7 +12,8 @@ import (
 	"testing/fstest"
 )
 
-// The search reads most directories of the checkout. In package stored, it would keep those tests out of the cache.
+// Matching this pattern reads most directories of the checkout. The check is not in package stored, because there it
+// would keep go test from reusing cached results.
 const migrationFiles = "*/*/migrations/*.sql"
 
 // checkMigrations compares the module's migrations with a manifest in the format of sha256sum.

@@ -18,10 +18,10 @@ import (
 
 const countersPath = "github.com/msgpath/msgpath/counters"
 
-const movePin = "commit the change to counters or LICENSE on main, run make pin, and commit go.mod, go.sum and go.work"
+const pinAdvice = "commit the change to counters or LICENSE on main, run make pin, and commit go.mod, go.sum and go.work"
 
-// pin returns the version of counters that go.mod requires.
-func pin(t *testing.T) string {
+// pinnedVersion returns the version of counters that go.mod requires.
+func pinnedVersion(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, "go.mod"))
 	if err != nil {
@@ -41,14 +41,14 @@ func pin(t *testing.T) string {
 // A checkout builds with ./counters and go install with the pinned version, so the two must
 // have the same content.
 func TestPinIsCurrent(t *testing.T) {
-	underMakeCompat(t)
+	skipUnlessCompat(t)
 	tracked, err := command.Text(t.Context(), root, nil, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "counters")
 	if err != nil {
 		t.Fatal(err)
 	}
-	version := pin(t)
+	version := pinnedVersion(t)
 	prefix := countersPath + "@" + version + "/"
-	files := map[string]string{prefix + "LICENSE": "LICENSE"} // go adds it to every module of the repository
+	files := map[string]string{prefix + "LICENSE": "LICENSE"} // go adds the root's LICENSE to nested modules
 	for name := range strings.SplitSeq(tracked, "\x00") {
 		if below, ok := strings.CutPrefix(name, "counters/"); ok {
 			files[prefix+below] = name
@@ -66,19 +66,19 @@ func TestPinIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 		if line := countersPath + " " + version + " " + want; !strings.Contains(string(text), line) {
-			t.Errorf("the pin of counters is stale: %s lacks %q\n%s", name, line, movePin)
+			t.Errorf("the pin of counters is stale: %s lacks %q\n%s", name, line, pinAdvice)
 		}
 	}
 }
 
 // A pinned commit that was rebased or squashed cannot be downloaded.
 func TestPinIsInHistory(t *testing.T) {
-	underMakeCompat(t)
-	commit, err := modules.PseudoVersionRev(pin(t))
+	skipUnlessCompat(t)
+	commit, err := modules.PseudoVersionRev(pinnedVersion(t))
 	if err != nil {
-		t.Fatalf("%v\n%s", err, movePin)
+		t.Fatalf("%v\n%s", err, pinAdvice)
 	}
 	if _, err := command.Output(t.Context(), root, nil, "git", "merge-base", "--is-ancestor", commit, "HEAD"); err != nil {
-		t.Errorf("counters is pinned to %s, which is not an ancestor of HEAD: %v\nin a shallow clone, run git fetch --unshallow; otherwise %s", commit, err, movePin)
+		t.Errorf("counters is pinned to %s, which is not an ancestor of HEAD: %v\nin a shallow clone, run git fetch --unshallow; otherwise %s", commit, err, pinAdvice)
 	}
 }

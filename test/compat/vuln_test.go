@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// TestVuln runs the script of "make vuln" on small modules, with a local database.
+// The script of "make vuln" runs on small modules, with a local vulnerability database.
 func TestVuln(t *testing.T) {
-	underMakeCompat(t)
+	skipUnlessCompat(t)
 	const modified = `"modified": "2026-01-01T00:00:00Z"`
-	dir := unpack(t, tree(map[string]string{
+	dir := unpack(t, mapFS(map[string]string{
 		"db/index/db.json":      `{` + modified + `}`,
 		"db/index/modules.json": `[{"path": "stdlib", "vulns": [{"id": "GO-0000-0001", ` + modified + `}]}]`,
 		"db/ID/GO-0000-0001.json": `{"id": "GO-0000-0001", ` + modified + `, "details": "Made up for this test.", "database_specific": {}, "affected": [{

@@ -14,7 +14,7 @@ func outsideWorkspace(dir string) shell {
 	return shell{dir: dir}.with("GOWORK=off", "GOPROXY=off", "GOFLAGS=")
 }
 
-// The compiler refuses language features that are newer than the go line, and stdversion newer library API.
+// The compiler rejects language features newer than go.mod's go line, and vet's stdversion rejects newer library API.
 func TestCountersNeedsNoNewerGo(t *testing.T) {
 	counters := outsideWorkspace(filepath.Join(root, "counters"))
 	if declared := counters.run(t, "go list -m -f '{{.GoVersion}}'"); declared != oldestGo {
@@ -25,8 +25,8 @@ func TestCountersNeedsNoNewerGo(t *testing.T) {
 	}
 }
 
-// A module at the oldest version imports counters, and keeps its go line. Its benchmarks go through go test, which
-// alone shows sub-benchmarks and -count.
+// A module that declares oldestGo can import counters without raising its go line. Its benchmarks run through
+// go test, because only that exercises sub-benchmarks and -count.
 func TestCountersInOlderModule(t *testing.T) {
 	source, err := filepath.Abs(filepath.Join(root, "counters"))
 	if err != nil {

@@ -18,7 +18,8 @@ func dist(t *testing.T, user shell, goflags, targets string) shell {
 
 func testArchive(t *testing.T, user shell) {
 	user = dist(t, user, "", "linux/"+runtime.GOARCH)
-	user.run(t, documented(t, "Release archives"), `^msgpath_v.*\.tar\.gz: OK$`, "built with -tags msgpathcounters")
+	user.run(t, documentedScript(t, "Release archives"), `^msgpath_v.*\.tar\.gz: OK$`,
+		"built with -tags msgpathcounters")
 	match(t, read(t, user.dir, "THIRD_PARTY_LICENSES.txt"), `^== Go: LICENSE$`, `^== github.com/libp2p/go-libp2p v\S+: LICENSE$`)
 	withoutGo := user.with("PATH="+user.dir, "XDG_CACHE_HOME="+t.TempDir())
 	benchmark(t, withoutGo)
@@ -48,7 +49,7 @@ func testCrossCompile(t *testing.T, user shell) {
 		user.run(t, "go version -m *_windows_amd64/"+command+".exe", "GOOS=windows", "GOARCH=amd64")
 	}
 
-	// Packages that neither command links. Test support may be specific to Unix.
+	// Also build the packages that neither command links. Internal test helpers may need Unix, so skip internal/.
 	user.with("GOFLAGS=-modcacherw -trimpath -ldflags=-w "+unoptimized).run(t, `cd ..
 		packages=$(go list ./... ./counters/... | grep -v /internal/)
 		GOOS=darwin GOARCH=arm64 go build $packages

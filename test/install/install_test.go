@@ -22,7 +22,7 @@ func TestInstall(t *testing.T) {
 	t.Run("cross-compile", func(t *testing.T) { testCrossCompile(t, user) })
 }
 
-// benchmark runs a short bench all in an empty directory, and checks that it counted.
+// benchmark runs a short "msgpath bench all" in an empty directory, and checks that it reports counts.
 func benchmark(t *testing.T, user shell, patterns ...string) {
 	t.Helper()
 	user = user.in(t.TempDir())
@@ -43,8 +43,8 @@ func testFreshClone(t *testing.T, user shell) {
 	user.run(t, "make pin; "+checkPin)
 }
 
-// followReadme runs the README's first block. A make goal in it must be one that CI runs, and
-// any other that the README names must exist.
+// followReadme runs the README's first shell block. It skips the block's make targets but checks that CI runs them.
+// The make targets that the README's text names must exist.
 func followReadme(t *testing.T, user shell) {
 	readme, bin := read(t, user.dir, "README.md"), t.TempDir()
 	_, block, _ := strings.Cut(readme, "```sh\n")
@@ -65,9 +65,9 @@ func followReadme(t *testing.T, user shell) {
 }
 
 func testGoInstall(t *testing.T, user shell) {
-	user.run(t, documented(t, "From a local clone")+documented(t, "With Go"))
+	user.run(t, documentedScript(t, "From a local clone")+documentedScript(t, "With Go"))
 	commit := user.run(t, `git -C "$CHECKOUT" rev-parse --short=12 main`)
-	user.run(t, "msgpath --version", commit+", go1") // and no tags
+	user.run(t, "msgpath --version", commit+", go1") // no build tags are listed
 	user.run(t, "relaynode --version", "does not count")
 
 	offline := user.with("GOPROXY=off")
@@ -84,7 +84,7 @@ func testGoInstall(t *testing.T, user shell) {
 func testGoGet(t *testing.T, user shell) {
 	all := clone(t, user).run(t, `go list -f '{{if ne .Name "main"}}{{.ImportPath}}{{end}}' ./... ./counters/... 2>/dev/null`, "/delivery/sqlite$", "/counters$")
 	public := slices.DeleteFunc(strings.Fields(all), func(pkg string) bool { return strings.Contains(pkg, "/internal/") })
-	user.in(t.TempDir()).with("PUBLIC="+strings.Join(public, " ")).run(t, documented(t, "From a local clone")+`
+	user.in(t.TempDir()).with("PUBLIC="+strings.Join(public, " ")).run(t, documentedScript(t, "From a local clone")+`
 		go mod init example.org/user
 		go get $(printf '%s@main ' $PUBLIC)
 		{ echo 'package user'; printf 'import _ "%s"\n' $PUBLIC; } >user.go

@@ -68,8 +68,8 @@ func read(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// documented returns the first shell block after a heading of docs/reference.md.
-func documented(t *testing.T, heading string) string {
+// documentedScript returns the first shell block after heading in docs/reference.md.
+func documentedScript(t *testing.T, heading string) string {
 	t.Helper()
 	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(read(t, root, "docs/reference.md"))
 	if block == nil {
@@ -81,8 +81,8 @@ func documented(t *testing.T, heading string) string {
 // newUser returns a shell with an empty module cache and no git configuration. $CHECKOUT is a
 // repository without tags whose main is our HEAD, and git can reach only local repositories.
 //
-// It shares our build cache. With -trimpath the cache keys do not depend on the module cache's
-// path, and without cgo they are those of make dist and prove-zero. Without DWARF, programs link faster.
+// The shell shares our build cache. With -trimpath the cache keys do not depend on the module cache's path, and
+// without cgo they match those of make dist and make prove-zero. Without DWARF, programs link faster.
 func newUser(t *testing.T) shell {
 	t.Helper()
 	ours, bin := shell{dir: root}, t.TempDir()

@@ -24,12 +24,12 @@ type step struct {
 	Env, With         map[string]string
 }
 
-// An event is what a runner knows of the reason for a run: the values of expressions.
+// An event is the trigger of a workflow run. It maps context names, such as github.sha, to their values.
 type event map[string]string
 
 var expression = regexp.MustCompile(`\$\{\{(.*?)\}\}`)
 
-// expand replaces each expression, which is a list of alternatives, with the first that has a value.
+// expand replaces each ${{ a || b }} in text with the value of its first non-empty alternative.
 func (e event) expand(text string) string {
 	return expression.ReplaceAllStringFunc(text, func(found string) string {
 		for name := range strings.SplitSeq(strings.Trim(found, "${}"), "||") {
@@ -80,7 +80,7 @@ func (w workflow) run(t *testing.T, user shell, temp string, e event) (log strin
 		if strings.HasPrefix(s.Uses, "actions/checkout@") {
 			script = checkout(s, e)
 		}
-		if s.ID != "install" { // which shares the build cache of the other tests
+		if s.ID != "install" { // the install step keeps our flags, to share the other tests' build cache
 			sh = sh.with("GOFLAGS=", "CGO_ENABLED=") // a runner's defaults
 		}
 		var out string
@@ -112,12 +112,13 @@ func TestWorkflowSettings(t *testing.T) {
 	}
 }
 
-// Events about the repository of testWorkflow. commit returns the hash of a revision.
+// The next four functions return events for the repository that testWorkflow creates.
+// commit returns the hash of a revision.
 func pullRequest(commit func(string) string) event {
 	return event{"github.sha": commit("merge"), "github.base_ref": "trunk", "github.event.pull_request.head.sha": commit("change")}
 }
 
-// behindFailedEntry is the entry of a merge queue that follows the change.
+// behindFailedEntry is the event for a merge queue entry that is queued behind the faulty change.
 func behindFailedEntry(commit func(string) string) event {
 	return event{"github.sha": commit("next"), "github.event.merge_group.base_ref": "refs/heads/trunk", "github.event.merge_group.base_sha": commit("merge")}
 }
@@ -139,7 +140,7 @@ func testWorkflow(t *testing.T, user shell) {
 		name, change string
 		event        func(commit func(string) string) event
 		code         int
-		log          string // a pattern
+		logPattern   string
 	}{
 		{"lines move", `echo '// A comment.' >>notes/notes.go`, pullRequest, 0, "^::notice.*SAME"},
 		{"second decode", secondDecode, pullRequest, 1, `^::error file=notes/notes\.go,line=13,`},
@@ -165,7 +166,7 @@ func testWorkflow(t *testing.T, user shell) {
 			if code != tt.code || strings.Contains(log, "::error") != (code != 0) {
 				t.Errorf("exit code %d, want %d, and error annotations only on failure:\n%s", code, tt.code, log)
 			}
-			match(t, log, tt.log, "^msgpath-check .*commit "+w.Env["MSGPATH_COMMIT"]+", go1")
+			match(t, log, tt.logPattern, "^msgpath-check .*commit "+w.Env["MSGPATH_COMMIT"]+", go1")
 		})
 	}
 }

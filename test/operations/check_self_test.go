@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
-// wantProblem requires an error with a text, or no error for "".
+// wantProblem requires that err contains want, or is nil if want is empty.
 func wantProblem(t *testing.T, name string, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -18,7 +18,7 @@ func wantProblem(t *testing.T, name string, err error, want string) {
 	}
 }
 
-// set returns a message for each letter.
+// set returns a set with one message hash for each letter.
 func set(letters string) hashes {
 	s := hashes{}
 	for _, letter := range []byte(letters) {

@@ -17,7 +17,7 @@ import (
 // hashes is a set of messages.
 type hashes map[message.Hash]bool
 
-// A problem is a broken rule, and the node that shows it.
+// A problem is a failed check, attributed to one node.
 type problem struct {
 	node int
 	text string
@@ -30,7 +30,7 @@ func problemf(node int, format string, args ...any) error {
 func (p problem) Error() string { return fmt.Sprintf("n%d %s", p.node, p.text) }
 
 // checkArchives requires that each archive holds exactly the acknowledged messages of its node's
-// topics that have survived. It returns how many rows it has found right.
+// topics that are in survived (see cluster.survived). It returns the number of correct rows.
 func checkArchives(p plan, acknowledged map[message.Hash]origin, survived hashes, archives []hashes) (compared int, err error) {
 	var errs []error
 	for n, held := range archives {
@@ -56,7 +56,7 @@ func checkArchives(p plan, acknowledged map[message.Hash]origin, survived hashes
 	return compared, errors.Join(errs...)
 }
 
-// checkKept requires that an archive holds after a start what it, or its backup, held before.
+// checkKept requires that a restarted node's archive still holds what the archive, or its backup, held before.
 func checkKept(node int, acknowledged map[message.Hash]origin, before, after hashes) error {
 	lost := slices.DeleteFunc(slices.Collect(maps.Keys(before)), func(h message.Hash) bool { return after[h] })
 	if len(lost) > 0 {
@@ -78,26 +78,25 @@ func describe(messages []message.Hash, acknowledged map[message.Hash]origin) str
 	return fmt.Sprintf("%d messages: %s", len(messages), strings.Join(parts, ", "))
 }
 
-// A reception is what one subscriber has made of a burst.
+// A reception counts what one subscriber missed or dropped of a burst.
 type reception struct {
 	node        int
-	hops        int // from the publisher, which has 0
-	missing     int // messages that gossip has not brought
-	unhandled   int // messages that it has accepted and dropped before its archive
-	unforwarded int // copies that it has dropped before validation, or on their way to a peer
-	expired     int // copies that it has dropped on their way to a peer, if it has the short window
+	hops        int // distance from the publisher
+	missing     int // messages that did not arrive by gossip
+	unhandled   int // messages accepted, but dropped before they reached the archive
+	unforwarded int // copies dropped before validation, or on their way to a peer
+	expired     int // copies discarded from a send queue; counted only on nodes with shortWindow
 }
 
-// queueLength is the default of the relay's queues.
+// queueLength is the default length of the relay's queues.
 const queueLength = relay.DefaultSubscription
 
-// checkGossip requires that a burst has reached every subscriber. One exception is a burst
-// that is longer than the queues, behind a node that forwards it. That node cannot make the
-// publisher wait and may drop messages. The other is a node with the short window, at which a copy
-// waits for a second only. No more may be missing than were counted.
+// checkGossip requires that a burst has reached every subscriber, with two exceptions. A forwarding node cannot make
+// the publisher wait, so nodes beyond it may miss messages of a burst longer than queueLength. A node with shortWindow
+// discards a copy that has waited a second to be sent. In both cases no more may be missing than the nodes counted.
 func checkGossip(b burst, receptions []reception) error {
 	counted, expired := 0, 0
-	byPublisher := 0 // excuses nothing, because Publish should have waited instead
+	byPublisher := 0 // these drops excuse no loss, because Publish should have waited instead
 	for _, r := range receptions {
 		expired += r.expired
 		if r.hops > 0 {
@@ -124,7 +123,7 @@ func checkGossip(b burst, receptions []reception) error {
 	return errors.Join(errs...)
 }
 
-// checkAccounts requires the equation of package relay, which holds while no message is under way.
+// checkAccounts checks the equation in "Accounting for drops" of package relay. It holds while no message is in flight.
 func checkAccounts(node int, topics []relay.Stats) error {
 	for _, s := range topics {
 		in, out := s.Received-s.Duplicates+s.Published+s.Recovered, s.Delivered+s.Known+s.Rejected()+s.Dropped()
@@ -135,16 +134,16 @@ func checkAccounts(node int, topics []relay.Stats) error {
 	return nil
 }
 
-// runCounts are the counts of one run of a node.
+// runCounts are a node's counts from one start to the next stop.
 type runCounts struct {
 	relay    []relay.Stats
 	archive  archive.Stats
 	sync     p2p.Stats
-	repeated int // see witness
-	late     int
+	repeated int // witness.repeated
+	late     int // witness.late
 }
 
-// checkRun checks the counts of a node that has stopped. They show faults that sync repairs.
+// checkRun checks the counts of a node that has stopped. They reveal faults that store sync would hide.
 func checkRun(node int, c runCounts) error {
 	errs := []error{checkAccounts(node, c.relay)}
 	if c.repeated > 0 {

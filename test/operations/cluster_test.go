@@ -29,16 +29,16 @@ type cluster struct {
 	dir     string
 	members []*member
 	proxies map[link]*proxy
-	server  *postgrestest.Server // nil: no node is on PostgreSQL
+	server  *postgrestest.Server // nil if no node uses PostgreSQL
 	journal *journal
 	ledger  ledger
 	tally   tally
 
-	survived  hashes // seen in an archive since the last restore
-	gossipErr error  // the first fault of gossip; the schedule goes on, to check the archives too
+	survived  hashes // messages seen in some archive since the last restore
+	gossipErr error  // the first failed gossip check; the schedule continues, to check the archives too
 }
 
-// syncOptions shortens the waits of sync, and leaves its limits and its Range as they are.
+// syncOptions shortens the waits of store sync, and keeps its default limits and Range.
 func syncOptions(n nodePlan) p2p.Options {
 	o := p2p.Options{Settle: time.Second, PeerPeriod: 2 * time.Second, StepTime: 5 * time.Second}
 	if !n.answersOnly {
@@ -105,10 +105,10 @@ func (c *cluster) newMember(i int) (*member, error) {
 	return m, err
 }
 
-// newFile gives a node an archive in a file that does not exist yet. A node without outages opens
-// the file itself.
+// newFile gives m an archive in a file that does not exist yet. If the plan has a database outage for m, the
+// archive is wrapped in an unreliableArchive.
 func (c *cluster) newFile(m *member) {
-	m.file = c.newName()
+	m.file = c.newFileName()
 	if !slices.ContainsFunc(c.steps, func(s step) bool { return s.node == m.index && (s.op == opBlock || s.op == opFail) }) {
 		m.options.Archive = "sqlite:" + m.file
 		return
@@ -118,11 +118,13 @@ func (c *cluster) newFile(m *member) {
 		if err != nil {
 			return nil, err
 		}
-		return unreliable{d, &m.outage}, nil
+		return unreliableArchive{d, &m.outage}, nil
 	}
 }
 
-func (c *cluster) newName() string { return filepath.Join(c.dir, fmt.Sprintf("%x.db", rand.Uint64())) }
+func (c *cluster) newFileName() string {
+	return filepath.Join(c.dir, fmt.Sprintf("%x.db", rand.Uint64()))
+}
 
 func (c *cluster) writeHistory(ctx context.Context, m *member) (err error) {
 	rows := c.ledger.history(m.index, c.nodes[m.index])
@@ -148,21 +150,21 @@ func (c *cluster) writeHistory(ctx context.Context, m *member) (err error) {
 func (c *cluster) start(m *member) error {
 	address, err := m.start()
 	if err == nil {
-		c.point(m, address)
+		c.setTarget(m, address)
 	}
 	return err
 }
 
 func (c *cluster) stop(m *member) error {
-	c.point(m, "")
+	c.setTarget(m, "")
 	return m.stop()
 }
 
-func (c *cluster) point(m *member, address string) {
-	c.each(c.linksWhere(func(l link) bool { return l.to == m.index }), func(p *proxy) { p.point(address) })
+func (c *cluster) setTarget(m *member, address string) {
+	c.eachProxy(c.linksWhere(func(l link) bool { return l.to == m.index }), func(p *proxy) { p.setTarget(address) })
 }
 
-func (c *cluster) each(links []link, do func(*proxy)) {
+func (c *cluster) eachProxy(links []link, do func(*proxy)) {
 	for _, l := range links {
 		do(c.proxies[l])
 	}

@@ -55,8 +55,8 @@ func TestPlansCanConverge(t *testing.T) {
 	}
 }
 
-// kinds returns the shapes and operations of some seeds, with how often each occurs.
-func kinds(seeds []uint64) tally {
+// countKinds counts the shapes and operations in the plans of seeds.
+func countKinds(seeds []uint64) tally {
 	seen := tally{}
 	for _, seed := range seeds {
 		p := draw(seed)
@@ -76,7 +76,7 @@ func TestSeedsCoverEverything(t *testing.T) {
 	for seed := range uint64(drawnSeeds) {
 		seeds = append(seeds, 1+seed)
 	}
-	seen := kinds(seeds)
+	seen := countKinds(seeds)
 	for _, kind := range append([]operation{"line", "star", "mesh", "full star"}, operations...) {
 		if n := seen[string(kind)]; n < 5 {
 			t.Errorf("%d seeds have %q %d times, want 5 or more", drawnSeeds, kind, n)
@@ -84,10 +84,10 @@ func TestSeedsCoverEverything(t *testing.T) {
 	}
 }
 
-// A change of the generator gives the regular seeds other plans.
+// A change to draw gives regularSeeds different plans, which may no longer cover these faults.
 func TestRegularSeedsCoverTheMainFaults(t *testing.T) {
-	seen := kinds(regularSeeds)
-	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opOverload, opTimeout, opRestart, opVanish, opSilence, opSplitRestart, opBlock, opPostgres, opRestore, opWipe} {
+	seen := countKinds(regularSeeds)
+	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opOverload, opTimeout, opRestart, opComeback, opSilence, opSplitRestart, opBlock, opPostgres, opRestore, opWipe} {
 		if seen[string(kind)] == 0 {
 			t.Errorf("seeds %v have no %q: choose others", regularSeeds, kind)
 		}
@@ -109,7 +109,7 @@ func TestHops(t *testing.T) {
 		{"link is down", []link{{1, 2}}, 0, map[int]int{0: 0, 1: 1}},
 		{"the middle does not subscribe", nil, 1, map[int]int{0: 0}},
 	} {
-		if got := p.hops(p.without(tt.down), 0, tt.topic); !reflect.DeepEqual(got, tt.want) {
+		if got := p.hops(p.linksExcept(tt.down), 0, tt.topic); !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}

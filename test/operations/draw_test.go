@@ -11,12 +11,12 @@ import (
 const (
 	minNodes, maxNodes = 3, 12
 
-	defaultWindow = 20 * time.Second // of relaynode
+	defaultWindow = 20 * time.Second // relaynode's default ArchiveWindow
 	shortWindow   = 2 * time.Second  // so that a short outage outlasts it
 	outageTime    = shortWindow + time.Second
 
-	// floodSubscribers is the most subscribers of a topic that is flooded. CPU time grows with them.
-	floodSubscribers = 3
+	// maxFloodSubscribers limits CPU time: a topic with more subscribers gets no flood (opFlood).
+	maxFloodSubscribers = 3
 )
 
 // drawer makes a plan from random numbers.
@@ -74,8 +74,8 @@ func (d *drawer) drawLinks() {
 	}
 }
 
-// drawSlowLinks makes about half of the links slow, in two plans of three. The slowest carries a flood
-// before its copies expire.
+// drawSlowLinks makes about half of the links slow, in two plans of three. Even the slowest link carries
+// a flood before the queued copies expire.
 func (d *drawer) drawSlowLinks() {
 	if d.oneIn(3) {
 		return
@@ -88,8 +88,8 @@ func (d *drawer) drawSlowLinks() {
 	}
 }
 
-// drawOverload adds an overload to half of the plans that can do with a low PeerRate. Under it a flood would take
-// long, and a burst would be too late for the short window.
+// drawOverload adds an overload to half of the plans that tolerate a low PeerRate. At that rate a flood would take
+// too long, and a burst would arrive too late for shortWindow.
 func (d *drawer) drawOverload() {
 	floods := slices.ContainsFunc(d.steps, func(s step) bool { return s.op == opFlood })
 	hasShortWindow := slices.ContainsFunc(d.nodes, func(n nodePlan) bool { return n.window == shortWindow })
@@ -97,13 +97,13 @@ func (d *drawer) drawOverload() {
 		return
 	}
 	d.peerRate = overloadRate
-	const topic = 1 // it has few subscribers
+	const topic = 1 // the topic with few subscribers
 	b := burst{from: pick(d, d.subscribers(topic)), topic: topic, messages: overloadMessages, size: 100}
 	s := step{op: opOverload, node: noNode, during: []burst{b}, probes: d.probes(b.from)}
 	d.steps = slices.Insert(d.steps, d.IntN(len(d.steps)), s)
 }
 
-// region returns connected nodes, beginning with the ends of a link.
+// region returns size connected nodes, grown from the two ends of a random link.
 func (d *drawer) region(size int) []int {
 	first := pick(d, d.links)
 	nodes := []int{first.from, first.to}
@@ -118,7 +118,7 @@ func (d *drawer) region(size int) []int {
 // drawTopics gives topic 0 to most nodes or all, topic 1 to few, and topic 2 to any number.
 func (d *drawer) drawTopics() {
 	all := len(d.nodes)
-	sizes := []int{pick(d, []int{all, all, all/2 + 1}), d.between(2, floodSubscribers), d.between(2, all)}
+	sizes := []int{pick(d, []int{all, all, all/2 + 1}), d.between(2, maxFloodSubscribers), d.between(2, all)}
 	d.topics = d.between(2, len(sizes))
 	for topic, size := range sizes[:d.topics] {
 		for _, n := range d.region(size) {
@@ -172,17 +172,17 @@ func (d *drawer) add(s step) { d.steps = append(d.steps, s) }
 
 func (d *drawer) anyNode() int { return d.IntN(len(d.nodes)) }
 
-// nodeWhere returns a node that meets a condition, or noNode.
-func (d *drawer) nodeWhere(is func(n int) bool) int {
+// nodeWhere returns a random node that matches, or noNode.
+func (d *drawer) nodeWhere(matches func(n int) bool) int {
 	for _, n := range d.Perm(len(d.nodes)) {
-		if is(n) {
+		if matches(n) {
 			return n
 		}
 	}
 	return noNode
 }
 
-// burst has payloads that SQLite keeps in its rows or, if they are few, beside them.
+// burst returns a random burst. Only a short one may have payloads so large that SQLite stores them outside its rows.
 func (d *drawer) burst(from, messages int) burst {
 	b := burst{from: from, topic: pick(d, d.nodes[from].topics), messages: messages, size: pick(d, []int{20, 100, 1500})}
 	if messages <= 50 && d.oneIn(4) {
@@ -191,15 +191,15 @@ func (d *drawer) burst(from, messages int) burst {
 	return b
 }
 
-// towards returns a burst from another node on a topic of n.
-func (d *drawer) towards(n, messages int) burst {
+// burstTo returns a burst from another node on a topic of n.
+func (d *drawer) burstTo(n, messages int) burst {
 	b := d.burst(n, messages)
 	b.from = d.nodeWhere(func(other int) bool { return other != n && d.subscribes(other, b.topic) })
 	return b
 }
 
-// probes returns a burst to a node and one from it.
-func (d *drawer) probes(n int) []burst { return []burst{d.towards(n, 10), d.burst(n, 10)} }
+// probes returns a burst to n and a burst from n.
+func (d *drawer) probes(n int) []burst { return []burst{d.burstTo(n, 10), d.burst(n, 10)} }
 
 func (d *drawer) faultTime() time.Duration {
 	return time.Duration(d.between(2, 20)) * 100 * time.Millisecond
@@ -207,7 +207,7 @@ func (d *drawer) faultTime() time.Duration {
 
 func (d *drawer) addFlood() {
 	for topic := range d.topics {
-		if nodes := d.subscribers(topic); len(nodes) <= floodSubscribers {
+		if nodes := d.subscribers(topic); len(nodes) <= maxFloodSubscribers {
 			b := burst{from: pick(d, nodes), topic: topic, messages: d.between(3000, 4000), size: 500}
 			d.add(step{op: opFlood, node: noNode, during: []burst{b}})
 			return
@@ -217,14 +217,15 @@ func (d *drawer) addFlood() {
 
 // addDowntime adds an operation that stops a node and starts it again.
 func (d *drawer) addDowntime(op operation, n int) {
-	d.add(step{op: op, node: n, lasts: d.faultTime(), during: []burst{d.towards(n, d.between(20, 80))}, probes: d.probes(n)})
+	d.add(step{op: op, node: n, lasts: d.faultTime(), during: []burst{d.burstTo(n, d.between(20, 80))}, probes: d.probes(n)})
 }
 
 func (d *drawer) addRestart() { d.addDowntime(opRestart, d.anyNode()) }
 
-// addComeback takes a node that dials: only such a node is back before its old connections end.
+// addComeback adds a restart whose disconnects the peers do not see. It picks a node that dials, because only such a
+// node reconnects before its old connections end.
 func (d *drawer) addComeback() {
-	d.addDowntime(pick(d, []operation{opVanish, opVanish, opVanish, opVanishTimeout}), pick(d, d.links).from)
+	d.addDowntime(pick(d, []operation{opComeback, opComeback, opComeback, opComebackTimeout}), pick(d, d.links).from)
 }
 
 func (d *drawer) addSilence() {
@@ -239,7 +240,7 @@ func (d *drawer) addPartition() {
 	d.addLinkFault(opPartition, cut, pick(d, cut))
 }
 
-// addLinkFault has both ends of one of the links publish.
+// addLinkFault adds a fault on links. Both ends of l publish during and after it.
 func (d *drawer) addLinkFault(op operation, links []link, l link) {
 	d.add(step{
 		op: op, node: noNode, links: links, lasts: d.faultTime(),
@@ -248,7 +249,7 @@ func (d *drawer) addLinkFault(op operation, links []link, l link) {
 	})
 }
 
-// addOutage sends more messages than the archive's queue holds, so that some wait before it.
+// addOutage adds a database outage. Its burst is longer than the archive's queue, so some messages wait to enter it.
 func (d *drawer) addOutage() {
 	n, op := d.nodeWhere(func(n int) bool { return d.nodes[n].postgres }), opPostgres
 	if n == noNode {
@@ -257,11 +258,11 @@ func (d *drawer) addOutage() {
 	if !d.oneIn(4) {
 		d.nodes[n].window = shortWindow
 	}
-	d.add(step{op: op, node: n, lasts: outageTime, during: []burst{d.towards(n, d.between(300, 350))}, probes: d.probes(n)})
+	d.add(step{op: op, node: n, lasts: outageTime, during: []burst{d.burstTo(n, d.between(300, 350))}, probes: d.probes(n)})
 }
 
-// addRestore prefers a node that only answers, whose peers must notice by themselves what it lacks,
-// and mostly lets the archives converge first, so that the peers believe that it lacks nothing.
+// addRestore adds a restore or a wipe. It prefers an answersOnly node, whose peers must detect the loss themselves.
+// It usually lets the archives converge first, so that the peers believe that the node lacks nothing.
 func (d *drawer) addRestore() {
 	n := d.nodeWhere(func(n int) bool { return d.nodes[n].answersOnly && !d.nodes[n].postgres })
 	if n == noNode || d.oneIn(3) {
@@ -269,7 +270,7 @@ func (d *drawer) addRestore() {
 	}
 	op := pick(d, []operation{opRestore, opWipe})
 	if op == opRestore {
-		backup := step{op: opBackup, node: n, during: []burst{d.towards(n, 20)}}
+		backup := step{op: opBackup, node: n, during: []burst{d.burstTo(n, 20)}}
 		d.steps = slices.Insert(d.steps, d.IntN(len(d.steps)+1), backup)
 	}
 	if !d.oneIn(4) {

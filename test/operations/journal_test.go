@@ -12,10 +12,10 @@ import (
 // A journal keeps the progress of a run and the logs of its nodes, with times since its start.
 type journal struct {
 	began time.Time
-	step  int // that is running, from 1
+	step  int // number of the current step, from 1
 
 	mu    sync.Mutex
-	lines map[int][]string // by node; the run's own are at noNode
+	lines map[int][]string // by node; progress lines are under noNode
 }
 
 func newJournal() *journal { return &journal{began: time.Now(), lines: map[int][]string{}} }
@@ -47,7 +47,7 @@ func (j *journal) last(node, n int) []string {
 	return lines[max(0, len(lines)-n):]
 }
 
-// has reports whether a node has logged a line with a text.
+// has reports whether node has logged a line that contains text.
 func (j *journal) has(node int, text string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()

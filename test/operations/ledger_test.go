@@ -12,16 +12,16 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// historyAge is well beyond the default Range of sync.
+// historyAge is well beyond store sync's default Options.Range.
 const historyAge = 3 * time.Hour
 
 // An origin says where an acknowledged message comes from.
 type origin struct {
 	topic int
-	name  string // of the burst or the history
+	name  string // describes the burst, or the node's old messages
 }
 
-// A ledger makes messages, and knows those that were acknowledged.
+// A ledger creates messages, and records the acknowledged ones: those whose Publish succeeded, and old messages.
 type ledger struct {
 	made atomic.Int64
 

@@ -16,19 +16,19 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// A member is one node of a cluster, over all its runs.
+// A member is one node of a cluster, across restarts.
 type member struct {
 	index   int
 	id      peer.ID
 	options node.Options
-	file    string // of its archive; "": it is in PostgreSQL
+	file    string // path of the SQLite archive; empty with PostgreSQL
 	outage  outage
 	backup  backup
 
-	// Of the latest run.
+	// Each start replaces these fields.
 	node    *node.Node
 	witness *witness
-	ended   chan error // nil: the node is down
+	ended   chan error // nil while the node is down
 }
 
 // A backup is a copy of an archive, and what the archive held when the copy began.
@@ -72,8 +72,8 @@ func (m *member) stop() error {
 		if err != nil {
 			return problemf(m.index, "ended with an error: %v", err)
 		}
-	case <-time.After(patience):
-		return problemf(m.index, "did not stop in %v", patience)
+	case <-time.After(progressTimeout):
+		return problemf(m.index, "did not stop in %v", progressTimeout)
 	}
 	return checkRun(m.index, m.counts())
 }
@@ -94,12 +94,12 @@ func (m *member) stats(topic int) relay.Stats {
 	return all[slices.IndexFunc(all, func(s relay.Stats) bool { return s.Topic == topicName(topic) })]
 }
 
-// knows reports whether the node takes another for a connected subscriber of a topic.
+// knows reports whether m sees other as a connected subscriber of topic.
 func (m *member) knows(other *member, topic int) bool {
 	return slices.Contains(m.node.Relay().Peers(topicName(topic)), other.id)
 }
 
-// held reads the archive.
+// held returns the messages in m's archive.
 func (m *member) held() (hashes, error) {
 	held := hashes{}
 	for key, err := range m.node.Archive().Keys(context.Background()) {
@@ -114,7 +114,7 @@ func (m *member) held() (hashes, error) {
 	return held, nil
 }
 
-// ready asks /readyz.
+// ready returns an error unless /readyz answers 200.
 func (m *member) ready() error {
 	answer := httptest.NewRecorder()
 	m.node.Handler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))

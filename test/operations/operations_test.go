@@ -23,15 +23,14 @@ func TestMain(m *testing.M) {
 // regularSeeds run with the slow tests.
 var regularSeeds = []uint64{2, 5, 20, 41, 157, treesSeed}
 
-// treesSeed draws a mesh, which routes by trees, unless a routing is chosen.
+// treesSeed gives a mesh. Its nodes use the routing "trees" unless MSGPATH_OPERATIONS_ROUTING is set.
 const treesSeed = 26
 
-// setting returns the number in an environment variable.
-func setting(t *testing.T, name string, byDefault uint64) uint64 {
+func envNumber(t *testing.T, name string, fallback uint64) uint64 {
 	t.Helper()
 	text := os.Getenv(name)
 	if text == "" {
-		return byDefault
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || n == 0 {
@@ -41,16 +40,16 @@ func setting(t *testing.T, name string, byDefault uint64) uint64 {
 }
 
 func routingName(seed uint64) string {
-	byDefault := "gossipsub"
+	fallback := "gossipsub"
 	if seed == treesSeed {
-		byDefault = "trees"
+		fallback = "trees"
 	}
-	return cmp.Or(os.Getenv("MSGPATH_OPERATIONS_ROUTING"), byDefault)
+	return cmp.Or(os.Getenv("MSGPATH_OPERATIONS_ROUTING"), fallback)
 }
 
 func chosenSeeds(t *testing.T) (seeds []uint64) {
-	first := setting(t, "MSGPATH_OPERATIONS_FIRST", 1)
-	for i := range setting(t, "MSGPATH_OPERATIONS_SEEDS", 0) {
+	first := envNumber(t, "MSGPATH_OPERATIONS_FIRST", 1)
+	for i := range envNumber(t, "MSGPATH_OPERATIONS_SEEDS", 0) {
 		seeds = append(seeds, first+i)
 	}
 	if seeds != nil {
@@ -63,7 +62,7 @@ func chosenSeeds(t *testing.T) (seeds []uint64) {
 func TestOperations(t *testing.T) {
 	seeds := chosenSeeds(t)
 	// A seed mostly waits, so more of them run at once than t.Parallel would allow.
-	places := make(chan struct{}, setting(t, "MSGPATH_OPERATIONS_PARALLEL", 8))
+	slots := make(chan struct{}, envNumber(t, "MSGPATH_OPERATIONS_PARALLEL", 8))
 	var (
 		running sync.WaitGroup
 		mu      sync.Mutex
@@ -72,9 +71,9 @@ func TestOperations(t *testing.T) {
 		failed  []uint64
 	)
 	for _, seed := range seeds {
-		places <- struct{}{}
+		slots <- struct{}{}
 		running.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-slots }()
 			var counted tally
 			ok := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { counted = runPlan(t, draw(seed)) })
 			mu.Lock()

@@ -11,59 +11,59 @@ import (
 
 var errOutage = errors.New("the database is away")
 
-// An outage makes a database unavailable for a while. The zero value is none.
+// An outage makes a database unavailable for a while. The zero value means no outage.
 type outage struct {
 	mu    sync.Mutex
-	over  chan struct{} // nil: the database is there
+	ended chan struct{} // closed when the outage ends; nil if there is none
 	fails bool          // calls fail at once; otherwise they wait
 }
 
 func (o *outage) begin(fails bool) (end func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.over, o.fails = make(chan struct{}), fails
+	o.ended, o.fails = make(chan struct{}), fails
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		close(o.over)
-		o.over = nil
+		close(o.ended)
+		o.ended = nil
 	}
 }
 
-// pass returns nil when a call may go on to the database.
-func (o *outage) pass(ctx context.Context) error {
+// admit returns nil when a call may go on to the database.
+func (o *outage) admit(ctx context.Context) error {
 	o.mu.Lock()
-	over, fails := o.over, o.fails
+	ended, fails := o.ended, o.fails
 	o.mu.Unlock()
 	switch {
-	case over == nil:
+	case ended == nil:
 		return nil
 	case fails:
 		return errOutage
 	}
 	select {
-	case <-over:
+	case <-ended:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// unreliable is a SQLite archive with outages.
-type unreliable struct {
+// unreliableArchive is a SQLite archive with outages.
+type unreliableArchive struct {
 	*sqlite.Database
 	outage *outage
 }
 
-func (u unreliable) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
-	if err := u.outage.pass(ctx); err != nil {
+func (u unreliableArchive) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
+	if err := u.outage.admit(ctx); err != nil {
 		return nil, err
 	}
 	return u.Database.Insert(ctx, rows)
 }
 
-func (u unreliable) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
-	if err := u.outage.pass(ctx); err != nil {
+func (u unreliableArchive) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+	if err := u.outage.admit(ctx); err != nil {
 		return nil, err
 	}
 	return u.Database.Select(ctx, s)

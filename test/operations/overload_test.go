@@ -15,17 +15,17 @@ const (
 	// overloadRate is the PeerRate of all nodes in a plan with an overload. The default would take the whole CPU.
 	overloadRate = 100
 
-	// In the first half of overloadTime the publisher uses up the lead that a burst may have.
+	// Publish lets a short burst exceed PeerRate. The first half of overloadTime uses up that allowance.
 	overloadTime     = 12 * time.Second
 	overloadMessages = 2 * overloadRate * int(overloadTime/time.Second)
-	callerDeadline   = time.Second
+	callTimeout      = time.Second
 )
 
 // An overloadResult is the outcome of the calls of an overload.
 type overloadResult struct {
 	sent     []message.Hash
-	sentLast int   // of the calls in the last quarter, those that succeeded
-	refused  int   // with ErrBusy, or at the caller's deadline
+	sentLast int   // successful calls in the last quarter
+	refused  int   // calls that ended with ErrBusy or at their deadline
 	err      error // any other error of a call
 }
 
@@ -38,7 +38,7 @@ func (c *cluster) offer(b burst) (result overloadResult) {
 	var mu sync.Mutex
 	for i := range b.messages {
 		calls.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), callerDeadline)
+			ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 			defer cancel()
 			hash, err := from.Publish(ctx, topicName(b.topic), c.ledger.message(b.size, time.Now()))
 			mu.Lock()
@@ -62,8 +62,8 @@ func (c *cluster) offer(b burst) (result overloadResult) {
 	return result
 }
 
-// checkOverload requires that Publish has not collapsed. Half of the last calls should succeed; a quarter leaves
-// room for a busy machine.
+// checkOverload requires that Publish keeps accepting messages. Half of the last calls should succeed, but only a
+// quarter must, to leave room for a busy machine.
 func checkOverload(b burst, r overloadResult) error {
 	if r.err != nil {
 		return problemf(b.from, "cannot publish: %v", r.err)
@@ -74,14 +74,14 @@ func checkOverload(b burst, r overloadResult) error {
 	return nil
 }
 
-// overload offers a node more than it may publish. What it accepts must arrive.
+// overload publishes b faster than PeerRate allows. The accepted messages must arrive.
 func (c *cluster) overload(b burst) error {
 	if err := c.awaitConnected(c.links); err != nil {
 		return err
 	}
-	f := c.newFlight(b, c.links)
+	f := c.trackBurst(b, c.links)
 	result := c.offer(b)
 	c.tally[overloadRefused] += result.refused
 	f.sent = result.sent
-	return errors.Join(checkOverload(b, result), c.land(f))
+	return errors.Join(checkOverload(b, result), c.awaitDelivery(f))
 }

@@ -16,10 +16,10 @@ type plan struct {
 	topics int
 	nodes  []nodePlan
 	links  []link
-	slow   map[link]slowlink.Link // of those that are not plain loopback
+	slow   map[link]slowlink.Link // delay and bandwidth; other links are plain loopback
 	steps  []step
 
-	peerRate int // of all nodes; 0: the default
+	peerRate int // PeerRate of all nodes; 0 means the default
 }
 
 type nodePlan struct {
@@ -27,7 +27,7 @@ type nodePlan struct {
 	answersOnly bool          // begins no sync session
 	postgres    bool          // the archive is on a server of its own, not in a file
 	window      time.Duration // node.Options.ArchiveWindow
-	history     int           // messages of each of its topics that it starts with, all older than sync's Range
+	history     int           // number of old messages per topic in the initial archive; see historyAge
 }
 
 // A link is a configured peer: from dials to.
@@ -41,41 +41,41 @@ func (l link) touches(n int) bool { return l.from == n || l.to == n }
 type operation string
 
 const (
-	opBurst         operation = "burst"
-	opFlood         operation = "burst beyond the queues"
-	opOverload      operation = "overload of Publish"
-	opSettle        operation = "settle"
-	opRestart       operation = "restart"
-	opVanish        operation = "comeback, old connections reset"
-	opVanishTimeout operation = "comeback, old connections time out"
-	opStall         operation = "silent connection that resumes"
-	opSilence       operation = "silent connection that is reset"
-	opTimeout       operation = "silent connection that times out"
-	opPartition     operation = "partition"
-	opSplitRestart  operation = "partition with a restart"
-	opBlock         operation = "database outage, calls block"
-	opFail          operation = "database outage, calls fail"
-	opPostgres      operation = "database outage, PostgreSQL stops"
-	opBackup        operation = "backup"
-	opRestore       operation = "restore from the backup"
-	opWipe          operation = "restore onto an empty file"
+	opBurst           operation = "burst"
+	opFlood           operation = "burst beyond the queues"
+	opOverload        operation = "overload of Publish"
+	opSettle          operation = "settle"
+	opRestart         operation = "restart"
+	opComeback        operation = "comeback, old connections reset"
+	opComebackTimeout operation = "comeback, old connections time out"
+	opStall           operation = "silent connection that resumes"
+	opSilence         operation = "silent connection that is reset"
+	opTimeout         operation = "silent connection that times out"
+	opPartition       operation = "partition"
+	opSplitRestart    operation = "partition with a restart"
+	opBlock           operation = "database outage, calls block"
+	opFail            operation = "database outage, calls fail"
+	opPostgres        operation = "database outage, PostgreSQL stops"
+	opBackup          operation = "backup"
+	opRestore         operation = "restore from the backup"
+	opWipe            operation = "restore onto an empty file"
 )
 
 var operations = []operation{
-	opBurst, opFlood, opOverload, opSettle, opRestart, opVanish, opVanishTimeout, opStall, opSilence, opTimeout,
+	opBurst, opFlood, opOverload, opSettle, opRestart, opComeback, opComebackTimeout, opStall, opSilence, opTimeout,
 	opPartition, opSplitRestart, opBlock, opFail, opPostgres, opBackup, opRestore, opWipe,
 }
 
 // A step is one operation. It is over, and its fault healed, before the next one begins.
 type step struct {
 	op     operation
-	node   int           // that the operation is done to; noNode: none
-	links  []link        // that the operation is done to
-	lasts  time.Duration // least length of the fault
+	node   int           // the affected node, or noNode
+	links  []link        // the affected links
+	lasts  time.Duration // minimum duration of the fault
 	during []burst       // published during the operation
-	probes []burst       // published after it
+	probes []burst       // published after the operation, to check gossip
 
-	unshared burst // of opWipe: published by the node when its connections are dead already
+	unshared burst // for opWipe: published by the node after its connections have died
 }
 
 const noNode = -1
@@ -151,20 +151,18 @@ func (p plan) subscribers(topic int) (nodes []int) {
 	return nodes
 }
 
-// shared returns the topics of both ends of a link.
-func (p plan) shared(l link) []int {
+// sharedTopics returns the topics that both ends of l subscribe to.
+func (p plan) sharedTopics(l link) []int {
 	return slices.DeleteFunc(slices.Clone(p.nodes[l.from].topics), func(t int) bool { return !p.subscribes(l.to, t) })
 }
 
-// linksWhere returns the links that meet a condition.
-func (p plan) linksWhere(is func(link) bool) []link {
-	return slices.DeleteFunc(slices.Clone(p.links), func(l link) bool { return !is(l) })
+func (p plan) linksWhere(matches func(link) bool) []link {
+	return slices.DeleteFunc(slices.Clone(p.links), func(l link) bool { return !matches(l) })
 }
 
 func (p plan) linksOf(n int) []link { return p.linksWhere(func(l link) bool { return l.touches(n) }) }
 
-// without returns all links but some.
-func (p plan) without(down []link) []link {
+func (p plan) linksExcept(down []link) []link {
 	return p.linksWhere(func(l link) bool { return !slices.Contains(down, l) })
 }
 
@@ -177,8 +175,8 @@ func neighbours(links []link, n int) (nodes []int) {
 	return nodes
 }
 
-// hops returns the distance of each node that a topic's messages can reach from a node. Only
-// subscribers pass them on.
+// hops returns the distance to each node that a message on topic can reach over links, starting at from.
+// Only subscribers forward messages.
 func (p plan) hops(links []link, from, topic int) map[int]int {
 	hops := map[int]int{from: 0}
 	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {

@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
-// plugged returns a proxy and the two ends of a connection through it.
-func plugged(t *testing.T) (p *proxy, from, to net.Conn) {
+// dialThroughProxy returns a proxy and the two ends of a connection through it.
+func dialThroughProxy(t *testing.T) (p *proxy, from, to net.Conn) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -25,7 +25,7 @@ func plugged(t *testing.T) (p *proxy, from, to net.Conn) {
 	p, err = newProxy(slowlink.Link{})
 	must(err)
 	t.Cleanup(p.close)
-	p.point(target.Addr().String())
+	p.setTarget(target.Addr().String())
 	from, err = net.Dial("tcp4", p.listener.Addr().String())
 	must(err)
 	to, err = target.Accept()
@@ -34,7 +34,7 @@ func plugged(t *testing.T) (p *proxy, from, to net.Conn) {
 	return p, from, to
 }
 
-// wantRead reads until the connection ends or a time is over.
+// wantRead reads until conn ends or limit has passed, and checks the data and the error.
 func wantRead(t *testing.T, conn net.Conn, limit time.Duration, want string, wantErr error) {
 	t.Helper()
 	_ = conn.SetReadDeadline(time.Now().Add(limit))
@@ -44,24 +44,24 @@ func wantRead(t *testing.T, conn net.Conn, limit time.Duration, want string, wan
 }
 
 func TestStalledProxyLosesNothing(t *testing.T) {
-	p, from, to := plugged(t)
+	p, from, to := dialThroughProxy(t)
 	p.stall()
 	_, _ = io.WriteString(from, "late")
 	_ = from.Close()
-	wantRead(t, to, often, "", os.ErrDeadlineExceeded)
+	wantRead(t, to, pollInterval, "", os.ErrDeadlineExceeded)
 	p.resume()
-	wantRead(t, to, patience, "late", nil)
+	wantRead(t, to, progressTimeout, "late", nil)
 }
 
 func TestSilentProxyHidesTheEnd(t *testing.T) {
-	p, from, to := plugged(t)
+	p, from, to := dialThroughProxy(t)
 	p.silence()
 	_, _ = io.WriteString(from, "lost")
 	_ = from.Close()
-	wantRead(t, to, often, "", os.ErrDeadlineExceeded)
+	wantRead(t, to, pollInterval, "", os.ErrDeadlineExceeded)
 	if alive, dead := p.connections(); alive != 0 || dead != 1 {
 		t.Errorf("%d connections are alive and %d dead, want 0 and 1", alive, dead)
 	}
 	p.reset()
-	wantRead(t, to, patience, "", nil)
+	wantRead(t, to, progressTimeout, "", nil)
 }

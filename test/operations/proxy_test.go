@@ -13,8 +13,8 @@ import (
 )
 
 // hideListeners makes every host of the process announce addresses that no transport dials.
-// Otherwise a node would learn its peer's own address, and redial it past the proxy. It must be
-// called before the first host starts.
+// Otherwise a node would learn its peer's own address, and bypass the proxy when it redials.
+// It must be called before the first host starts.
 func hideListeners() {
 	manet.RegisterFromNetAddr(func(a net.Addr) (multiaddr.Multiaddr, error) {
 		tcp := a.(*net.TCPAddr)
@@ -34,17 +34,17 @@ type proxy struct {
 
 	mu      sync.Mutex
 	changed sync.Cond
-	target  string // "": the node is down
-	stalls  int    // that have not been resumed
+	target  string // empty while the node is down
+	stalls  int    // calls of stall without a matching resume
 	closed  bool
-	cables  []*cable // with an end that is open
+	conns   []*proxyConn // connections with at least one open end
 }
 
-// A cable is one connection through a proxy.
-type cable struct {
+// A proxyConn is one connection through a proxy.
+type proxyConn struct {
 	ends [2]net.Conn
 	open int  // ends that have not hung up
-	dead bool // passes neither bytes nor the end of the connection, ever again
+	dead bool // forwards neither bytes nor a close, ever again
 }
 
 func newProxy(link slowlink.Link) (*proxy, error) {
@@ -68,7 +68,7 @@ func newProxy(link slowlink.Link) (*proxy, error) {
 
 func (p *proxy) port() int { return p.listener.Addr().(*net.TCPAddr).Port }
 
-// connect lets a dial wait while the target is out of reach, as TCP does when its packets are lost.
+// connect connects from to the target. It waits while the target is unreachable, as TCP does when packets are lost.
 func (p *proxy) connect(from net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,17 +90,17 @@ func (p *proxy) connect(from net.Conn) {
 		p.work.Go(func() { slowlink.Splice(far, target, p.forth, p.back) })
 		to = near
 	}
-	c := &cable{ends: [2]net.Conn{from, to}, open: 2}
-	p.cables = append(p.cables, c)
-	p.work.Go(func() { p.pass(c, from, to) })
-	p.work.Go(func() { p.pass(c, to, from) })
+	c := &proxyConn{ends: [2]net.Conn{from, to}, open: 2}
+	p.conns = append(p.conns, c)
+	p.work.Go(func() { p.forward(c, from, to) })
+	p.work.Go(func() { p.forward(c, to, from) })
 }
 
-func (p *proxy) pass(c *cable, from, to net.Conn) {
+func (p *proxy) forward(c *proxyConn, from, to net.Conn) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buf)
-		alive := p.await(c)
+		alive := p.awaitResume(c)
 		if alive && n > 0 {
 			_, _ = to.Write(buf[:n]) // the other direction reads the error
 		}
@@ -113,15 +113,15 @@ func (p *proxy) pass(c *cable, from, to net.Conn) {
 		p.change(func() {
 			if c.open--; c.open == 0 {
 				c.cut()
-				p.cables = slices.DeleteFunc(p.cables, func(other *cable) bool { return other == c })
+				p.conns = slices.DeleteFunc(p.conns, func(other *proxyConn) bool { return other == c })
 			}
 		})
 		return
 	}
 }
 
-// await waits while the proxy is stalled, and reports whether the cable is alive.
-func (p *proxy) await(c *cable) bool {
+// awaitResume waits while the proxy is stalled, and reports whether c is alive.
+func (p *proxy) awaitResume(c *proxyConn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.stalls > 0 && !c.dead {
@@ -130,7 +130,7 @@ func (p *proxy) await(c *cable) bool {
 	return !c.dead
 }
 
-func (c *cable) cut() {
+func (c *proxyConn) cut() {
 	for _, end := range c.ends {
 		_ = end.Close()
 	}
@@ -143,26 +143,26 @@ func (p *proxy) change(do func()) {
 	p.changed.Broadcast()
 }
 
-// point sets the address that new connections go to.
-func (p *proxy) point(target string) { p.change(func() { p.target = target }) }
+// setTarget sets the address that new connections go to.
+func (p *proxy) setTarget(target string) { p.change(func() { p.target = target }) }
 
-// stall holds back all bytes and new connections, until resume was called as often.
+// stall holds back all bytes and new connections, until each stall has had its resume.
 func (p *proxy) stall()  { p.change(func() { p.stalls++ }) }
 func (p *proxy) resume() { p.change(func() { p.stalls-- }) }
 
 // silence makes the present connections dead, without telling either end.
 func (p *proxy) silence() {
 	p.change(func() {
-		for _, c := range p.cables {
+		for _, c := range p.conns {
 			c.dead = true
 		}
 	})
 }
 
-// reset closes the dead connections, as a rebooted machine does when a packet of them arrives.
+// reset closes the dead connections, as a rebooted machine does when it gets one of their packets.
 func (p *proxy) reset() {
 	p.change(func() {
-		for _, c := range p.cables {
+		for _, c := range p.conns {
 			if c.dead {
 				c.cut()
 			}
@@ -170,11 +170,11 @@ func (p *proxy) reset() {
 	})
 }
 
-// connections counts those that work, and the dead ones that an end still believes in.
+// connections counts the working connections, and the dead ones that one end has not closed yet.
 func (p *proxy) connections() (alive, dead int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, c := range p.cables {
+	for _, c := range p.conns {
 		if c.dead {
 			dead++
 		} else {

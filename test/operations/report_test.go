@@ -11,6 +11,7 @@ import (
 // A tally counts operations and what was checked.
 type tally map[string]int
 
+// Keys of a tally, besides the operations.
 const (
 	acknowledged  = "messages acknowledged"
 	heldNowhere   = "of these, in no surviving archive"
@@ -38,10 +39,9 @@ func (t tally) String() string {
 	return b.String()
 }
 
-// How much a report shows of the nodes that it names.
 const (
-	shownNodes = 4
-	shownLines = 15
+	maxReportNodes    = 4
+	maxReportLogLines = 15
 )
 
 // report explains why a run has failed.
@@ -51,13 +51,13 @@ func (c *cluster) report(err error) string {
 	for _, line := range c.journal.last(noNode, 2*len(c.steps)+2) {
 		fmt.Fprintln(&b, line)
 	}
-	nodes := blamed(err)
-	for _, n := range nodes[:min(len(nodes), shownNodes)] {
+	nodes := problemNodes(err)
+	for _, n := range nodes[:min(len(nodes), maxReportNodes)] {
 		fmt.Fprintf(&b, "\nn%d in its latest run:\n", n)
 		if m := c.members[n]; m.node != nil {
 			b.WriteString(m.counts().String())
 		}
-		for _, line := range c.journal.last(n, shownLines) {
+		for _, line := range c.journal.last(n, maxReportLogLines) {
 			fmt.Fprintln(&b, line)
 		}
 	}
@@ -69,14 +69,14 @@ func (c *cluster) report(err error) string {
 	return strings.NewReplacer(names...).Replace(b.String())
 }
 
-// blamed returns the nodes of the problems in an error.
-func blamed(err error) (nodes []int) {
+// problemNodes returns the node of each problem in err, without duplicates.
+func problemNodes(err error) (nodes []int) {
 	switch e := err.(type) {
 	case problem:
 		return []int{e.node}
 	case interface{ Unwrap() []error }:
 		for _, part := range e.Unwrap() {
-			for _, n := range blamed(part) {
+			for _, n := range problemNodes(part) {
 				if !slices.Contains(nodes, n) {
 					nodes = append(nodes, n)
 				}

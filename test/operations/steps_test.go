@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// run starts the nodes and follows the schedule, up to the first fault that is not one of gossip.
+// run starts the nodes and follows the schedule until a check fails. A failed gossip check only sets c.gossipErr.
 func (c *cluster) run(ctx context.Context) error {
 	for _, m := range c.members {
 		if err := c.start(m); err != nil {
@@ -24,7 +24,7 @@ func (c *cluster) run(ctx context.Context) error {
 	}
 	for _, s := range c.steps {
 		c.journal.begin(s.op)
-		if err := c.operate(ctx, s); err != nil {
+		if err := c.runStep(ctx, s); err != nil {
 			return err
 		}
 		if err := c.probe(s.probes, c.links); err != nil {
@@ -33,7 +33,7 @@ func (c *cluster) run(ctx context.Context) error {
 		c.tally[string(s.op)]++
 	}
 	for _, m := range c.members {
-		if err := await(patience, often, m.ready); err != nil {
+		if err := await(progressTimeout, pollInterval, m.ready); err != nil {
 			return err
 		}
 	}
@@ -45,7 +45,7 @@ func (c *cluster) run(ctx context.Context) error {
 	return checkEvidence(c.tally)
 }
 
-func (c *cluster) operate(ctx context.Context, s step) error {
+func (c *cluster) runStep(ctx context.Context, s step) error {
 	switch s.op {
 	case opBurst, opFlood:
 		return c.probe(s.during, c.links)
@@ -56,20 +56,20 @@ func (c *cluster) operate(ctx context.Context, s step) error {
 	case opStall, opSilence, opTimeout, opPartition, opSplitRestart:
 		return c.interrupt(s)
 	case opRestart:
-		return c.amid(s, func() error { return c.restart(s) })
-	case opVanish, opVanishTimeout:
+		return c.whilePublishing(s, func() error { return c.restart(s) })
+	case opComeback, opComebackTimeout:
 		return c.comeBack(s)
 	case opBlock, opFail, opPostgres:
 		return c.loseDatabase(ctx, s)
 	case opBackup:
-		return c.amid(s, func() error { return c.backUp(ctx, c.members[s.node]) })
+		return c.whilePublishing(s, func() error { return c.backUp(ctx, c.members[s.node]) })
 	case opRestore, opWipe:
-		return c.amid(s, func() error { return c.restore(ctx, s) })
+		return c.whilePublishing(s, func() error { return c.restore(ctx, s) })
 	}
 	return fmt.Errorf("unknown operation %q", s.op)
 }
 
-// observe reads all archives, and adds their messages to those that have survived.
+// observe reads all archives, and adds their messages to c.survived.
 func (c *cluster) observe() ([]hashes, error) {
 	archives := make([]hashes, len(c.members))
 	for i, m := range c.members {
@@ -98,17 +98,17 @@ func (c *cluster) settle(s step) error {
 	})
 }
 
-// interrupt takes links away. Meanwhile gossip must work on the others.
+// interrupt stalls, silences or cuts s.links. Meanwhile gossip must work on the other links.
 func (c *cluster) interrupt(s step) error {
 	over := time.After(s.lasts)
-	c.each(s.links, (*proxy).stall)
-	resume := sync.OnceFunc(func() { c.each(s.links, (*proxy).resume) })
+	c.eachProxy(s.links, (*proxy).stall)
+	resume := sync.OnceFunc(func() { c.eachProxy(s.links, (*proxy).resume) })
 	defer resume()
 	if s.op != opStall {
-		c.each(s.links, (*proxy).silence)
+		c.eachProxy(s.links, (*proxy).silence)
 	}
 	if s.op == opPartition || s.op == opSplitRestart {
-		c.each(s.links, (*proxy).reset)
+		c.eachProxy(s.links, (*proxy).reset)
 		if err := c.awaitDisconnected(s.links); err != nil {
 			return err
 		}
@@ -118,12 +118,12 @@ func (c *cluster) interrupt(s step) error {
 			return err
 		}
 	}
-	if err := c.probe(s.during, c.without(s.links)); err != nil {
+	if err := c.probe(s.during, c.linksExcept(s.links)); err != nil {
 		return err
 	}
 	<-over
 	if s.op == opSilence {
-		c.each(s.links, (*proxy).reset)
+		c.eachProxy(s.links, (*proxy).reset)
 	}
 	if s.op == opSilence || s.op == opTimeout {
 		resume()
@@ -132,13 +132,13 @@ func (c *cluster) interrupt(s step) error {
 		}
 	}
 	if s.op == opTimeout {
-		return c.awaitLinks(patience, s.links, c.warnedOfSilence)
+		return c.awaitLinks(progressTimeout, s.links, c.checkSilenceLogged)
 	}
 	return nil
 }
 
-// warnedOfSilence requires that both ends of a link have logged a silent connection.
-func (c *cluster) warnedOfSilence(l link) error {
+// checkSilenceLogged requires that both ends of a link have logged a silent connection.
+func (c *cluster) checkSilenceLogged(l link) error {
 	for _, n := range []int{l.from, l.to} {
 		if !c.journal.has(n, `level=WARN msg="connection is silent`) {
 			return problemf(n, "has not warned of the silent connection %v", l)
@@ -147,9 +147,9 @@ func (c *cluster) warnedOfSilence(l link) error {
 	return nil
 }
 
-// cycle stops a node, does something while it is down, and starts it. Its archive must hold the
-// kept messages before sync can have brought them back.
-func (c *cluster) cycle(s step, kept hashes, meanwhile func() error) error {
+// stopAndStart stops s.node, calls meanwhile, and starts the node again. Its archive must then hold the kept messages.
+// The node's links are stalled for that check, so that store sync cannot hide a loss.
+func (c *cluster) stopAndStart(s step, kept hashes, meanwhile func() error) error {
 	m := c.members[s.node]
 	if err := c.stop(m); err != nil {
 		return err
@@ -159,8 +159,8 @@ func (c *cluster) cycle(s step, kept hashes, meanwhile func() error) error {
 	}
 	time.Sleep(s.lasts)
 	links := c.linksOf(s.node)
-	c.each(links, (*proxy).stall)
-	defer c.each(links, (*proxy).resume)
+	c.eachProxy(links, (*proxy).stall)
+	defer c.eachProxy(links, (*proxy).resume)
 	if err := c.start(m); err != nil {
 		return err
 	}
@@ -176,15 +176,15 @@ func (c *cluster) restart(s step) error {
 	if err != nil {
 		return err
 	}
-	return c.cycle(s, held, func() error { return nil })
+	return c.stopAndStart(s, held, func() error { return nil })
 }
 
-// comeBack restarts a node behind dead connections, and probes the links that it dials while its
-// peers still believe in those.
+// comeBack silences a node's connections and restarts the node. It then checks gossip, without the links on which
+// the node is dialed, while the peers still hold the dead connections.
 func (c *cluster) comeBack(s step) error {
 	links := c.linksOf(s.node)
-	err := c.amid(s, func() error {
-		c.each(links, (*proxy).silence)
+	err := c.whilePublishing(s, func() error {
+		c.eachProxy(links, (*proxy).silence)
 		return c.restart(s)
 	})
 	if err != nil {
@@ -193,13 +193,13 @@ func (c *cluster) comeBack(s step) error {
 	if err := c.probe(s.probes, c.linksWhere(func(l link) bool { return l.to != s.node })); err != nil {
 		return err
 	}
-	if s.op == opVanish {
-		c.each(links, (*proxy).reset)
+	if s.op == opComeback {
+		c.eachProxy(links, (*proxy).reset)
 	}
 	return c.awaitHangUp(links)
 }
 
-// loseDatabase has a burst arrive at a node while its database is away. The burst fits into the
+// loseDatabase sends a burst to a node while its database is unavailable. The burst fits into the
 // node's queues, so gossip must lose nothing.
 func (c *cluster) loseDatabase(ctx context.Context, s step) error {
 	var end func() error
@@ -214,11 +214,11 @@ func (c *cluster) loseDatabase(ctx context.Context, s step) error {
 	}
 	ended := make(chan error, 1)
 	time.AfterFunc(s.lasts, func() { ended <- end() })
-	f := c.launch(s.during[0], c.links)
+	f := c.publishTracked(s.during[0], c.links)
 	if err := <-ended; err != nil {
 		return err
 	}
-	return c.land(f)
+	return c.awaitDelivery(f)
 }
 
 func (c *cluster) backUp(ctx context.Context, m *member) error {
@@ -226,17 +226,17 @@ func (c *cluster) backUp(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	m.backup = backup{file: c.newName(), held: held}
+	m.backup = backup{file: c.newFileName(), held: held}
 	return sqlite.Backup(ctx, m.file, m.backup.file, func(_, _ int64) {})
 }
 
-// restore replaces a node's archive. Messages that no other archive has are lost by right, so
-// what has survived is observed anew.
+// restore replaces a node's archive. Messages that no other archive has are legitimately lost, so
+// it rebuilds c.survived.
 func (c *cluster) restore(ctx context.Context, s step) error {
 	m := c.members[s.node]
 	var err error
 	if s.op == opRestore {
-		err = c.cycle(s, m.backup.held, func() error { return sqlite.Restore(ctx, m.backup.file, m.file, func(_, _ int64) {}) })
+		err = c.stopAndStart(s, m.backup.held, func() error { return sqlite.Restore(ctx, m.backup.file, m.file, func(_, _ int64) {}) })
 	} else {
 		err = c.wipe(s)
 	}
@@ -248,21 +248,20 @@ func (c *cluster) restore(ctx context.Context, s step) error {
 	return err
 }
 
-// wipe has a node's machine die with its disk, and with messages that no peer has got yet.
+// wipe simulates the loss of a node's machine and disk, including messages that no peer has received yet.
 func (c *cluster) wipe(s step) error {
 	links := c.linksOf(s.node)
-	c.each(links, (*proxy).silence)
+	c.eachProxy(links, (*proxy).silence)
 	if _, err := c.publish(s.unshared, 0); err != nil && !errors.Is(err, relay.ErrNoPeers) {
 		return problemf(s.node, "cannot publish: %v", err)
 	}
-	return c.cycle(s, nil, func() error {
-		c.each(links, (*proxy).reset)
+	return c.stopAndStart(s, nil, func() error {
+		c.eachProxy(links, (*proxy).reset)
 		c.newFile(c.members[s.node])
 		return nil
 	})
 }
 
-// stopAll stops the nodes that run.
 func (c *cluster) stopAll() error {
 	stopped := make(chan error)
 	for _, m := range c.members {

@@ -12,36 +12,36 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// publish publishes a burst, spread over a time or, with 0, as fast as Publish returns. Like an
-// application it tries again after an error, unless the node has no peers. It returns the
+// publish publishes b, spread over duration or, if that is 0, as fast as Publish returns. Like an
+// application it retries after an error, unless the node has no peers. It returns the
 // acknowledged messages, and the error that ended the burst.
-func (c *cluster) publish(b burst, over time.Duration) (sent []message.Hash, err error) {
+func (c *cluster) publish(b burst, duration time.Duration) (sent []message.Hash, err error) {
 	from, o := c.members[b.from].node.Relay(), origin{b.topic, fmt.Sprintf("step %d (%v)", c.journal.step, b)}
 	for range b.messages {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), progressTimeout)
 		var hash message.Hash
 		for {
 			hash, err = from.Publish(ctx, topicName(b.topic), c.ledger.message(b.size, time.Now()))
 			if err == nil || errors.Is(err, relay.ErrNoPeers) || ctx.Err() != nil {
 				break
 			}
-			time.Sleep(often)
+			time.Sleep(pollInterval)
 		}
 		cancel()
 		switch {
 		case err == nil:
 			c.ledger.acknowledge(hash, o)
 			sent = append(sent, hash)
-		case over == 0 || !errors.Is(err, relay.ErrNoPeers):
+		case duration == 0 || !errors.Is(err, relay.ErrNoPeers):
 			return sent, err
 		}
-		time.Sleep(over / time.Duration(b.messages))
+		time.Sleep(duration / time.Duration(b.messages))
 	}
 	return sent, nil
 }
 
-// amid does an operation while the step's bursts are published. Gossip may lose them.
-func (c *cluster) amid(s step, operate func() error) error {
+// whilePublishing calls do while it publishes s.during. Gossip may lose those messages.
+func (c *cluster) whilePublishing(s step, do func() error) error {
 	published := make(chan error, len(s.during))
 	for _, b := range s.during {
 		go func() {
@@ -52,33 +52,33 @@ func (c *cluster) amid(s step, operate func() error) error {
 			published <- err
 		}()
 	}
-	err := operate()
+	err := do()
 	for range s.during {
 		err = errors.Join(err, <-published)
 	}
 	return err
 }
 
-// A flight is a burst that was published while some links worked.
-type flight struct {
+// A trackedBurst is a published burst with the state that is needed to check its delivery.
+type trackedBurst struct {
 	burst
-	hops   map[int]int // of the nodes that it must reach
+	hops   map[int]int // distance of each node that the burst must reach
 	before map[int]relay.Stats
 	sent   []message.Hash
 }
 
-// newFlight notes the counts of the nodes before a burst is published.
-func (c *cluster) newFlight(b burst, links []link) flight {
-	f := flight{burst: b, hops: c.hops(links, b.from, b.topic), before: map[int]relay.Stats{}}
+// trackBurst notes the counts of the nodes before a burst is published.
+func (c *cluster) trackBurst(b burst, links []link) trackedBurst {
+	f := trackedBurst{burst: b, hops: c.hops(links, b.from, b.topic), before: map[int]relay.Stats{}}
 	for n := range f.hops {
 		f.before[n] = c.members[n].stats(b.topic)
 	}
 	return f
 }
 
-// launch publishes a burst that must reach all subscribers that the links connect.
-func (c *cluster) launch(b burst, links []link) flight {
-	f := c.newFlight(b, links)
+// publishTracked publishes a burst that must reach all subscribers that the links connect.
+func (c *cluster) publishTracked(b burst, links []link) trackedBurst {
+	f := c.trackBurst(b, links)
 	var err error
 	f.sent, err = c.publish(b, 0)
 	if alone := len(f.hops) == 1 && errors.Is(err, relay.ErrNoPeers); err != nil && !alone && c.gossipErr == nil {
@@ -88,8 +88,8 @@ func (c *cluster) launch(b burst, links []link) flight {
 	return f
 }
 
-// receptions returns what each node has made of a flight so far.
-func (c *cluster) receptions(f flight) (all []reception) {
+// receptions returns what each node has missed or dropped of f so far.
+func (c *cluster) receptions(f trackedBurst) (all []reception) {
 	for _, n := range slices.Sorted(maps.Keys(f.hops)) {
 		now, before := c.members[n].stats(f.topic), f.before[n]
 		since := func(cause relay.Cause) int { return int(now.Causes[cause] - before.Causes[cause]) }
@@ -108,17 +108,17 @@ func (c *cluster) receptions(f flight) (all []reception) {
 	return all
 }
 
-// land waits until gossip has brought a flight to all its nodes, and they have handled it.
-func (c *cluster) land(f flight) error {
+// awaitDelivery waits until gossip has brought f to the nodes in f.hops, and they have handled it.
+func (c *cluster) awaitDelivery(f trackedBurst) error {
 	check := func() error { return checkGossip(f.burst, c.receptions(f)) }
 	if c.gossipErr == nil {
-		c.gossipErr = await(patience, often, check)
+		c.gossipErr = await(progressTimeout, pollInterval, check)
 		c.journal.noteError(c.gossipErr)
 	}
 	if err := c.awaitIdle(); err != nil || c.gossipErr != nil {
 		return err
 	}
-	c.gossipErr = check() // a message is dropped after it has arrived
+	c.gossipErr = check() // check again: a node may drop a message after it has arrived
 	c.journal.noteError(c.gossipErr)
 	for _, r := range c.receptions(f) {
 		if r.hops > 0 {
@@ -134,12 +134,12 @@ func (c *cluster) probe(bursts []burst, links []link) error {
 	if err := c.awaitConnected(links); err != nil {
 		return err
 	}
-	var flights []flight
+	var tracked []trackedBurst
 	for _, b := range bursts {
-		flights = append(flights, c.launch(b, links))
+		tracked = append(tracked, c.publishTracked(b, links))
 	}
-	for _, f := range flights {
-		if err := c.land(f); err != nil {
+	for _, f := range tracked {
+		if err := c.awaitDelivery(f); err != nil {
 			return err
 		}
 	}

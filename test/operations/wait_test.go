@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// patience is how long a wait goes on while nothing changes. Only a run that fails sees it end.
-	patience = 30 * time.Second
-	// redialTime is the longest pause of a node between two dials, with room for the dials.
-	redialTime = 45 * time.Second
+	// progressTimeout is how long a wait continues while nothing changes.
+	progressTimeout = 30 * time.Second
+	// redialTimeout is a node's longest backoff between two dials, plus time for the dials.
+	redialTimeout = 45 * time.Second
 
-	// hangUpTime is the 25 s in which a node closes a silent connection, with room for a busy machine. The
+	// hangUpTimeout is the 25 s in which a node closes a silent connection, with room for a busy machine. The
 	// transport alone would take 40 s.
-	hangUpTime = 35 * time.Second
-	// greetingTime is how long connected nodes may take to learn each other's topics. It must be
-	// over before a dead connection between them is found, which would hide that they use it.
-	greetingTime = 10 * time.Second
+	hangUpTimeout = 35 * time.Second
+	// topicsTimeout is how long connected nodes may take to learn each other's topics. It must
+	// expire before they detect a dead connection between them, which would hide that they were still using it.
+	topicsTimeout = 10 * time.Second
 )
 
 // await polls until check returns nil. It gives up when the error has stayed the same for limit,
@@ -38,23 +38,23 @@ func await(limit, every time.Duration, check func() error) error {
 	}
 }
 
-// syncTurns is how many sessions a node must have begun for each of its neighbours before sync has failed. The
-// order of the neighbours changes with each turn, and on a busy machine a session may time out.
-const syncTurns = 4
+// minSyncRounds is how many sessions a node must have begun per neighbour before awaitSync gives up. The order of the
+// neighbours changes with each round, and on a busy machine a session may time out.
+const minSyncRounds = 4
 
-// awaitSync is await for what store sync brings. A hub serves its leaves one after another, which on a busy
-// machine can take longer than patience. So it waits on while a node has not had its turns.
+// awaitSync is like await, for a check that depends on store sync. A hub syncs with its leaves one after another, which
+// on a busy machine can outlast progressTimeout. So it also waits for minSyncRounds, if that takes longer.
 func (c *cluster) awaitSync(check func() error) error {
 	began, before := time.Now(), c.sessionsBegun()
 	for {
-		err := await(patience, time.Second, check)
-		hadTurns := true
+		err := await(progressTimeout, time.Second, check)
+		roundsDone := true
 		for n, sessions := range c.sessionsBegun() {
-			if !c.nodes[n].answersOnly && sessions-before[n] < syncTurns*len(c.linksOf(n)) {
-				hadTurns = false
+			if !c.nodes[n].answersOnly && sessions-before[n] < minSyncRounds*len(c.linksOf(n)) {
+				roundsDone = false
 			}
 		}
-		if err == nil || hadTurns || time.Since(began) > 10*patience {
+		if err == nil || roundsDone || time.Since(began) > 10*progressTimeout {
 			return err
 		}
 	}
@@ -71,10 +71,10 @@ func (c *cluster) sessionsBegun() []int {
 	return sessions
 }
 
-const often = 50 * time.Millisecond
+const pollInterval = 50 * time.Millisecond
 
 func (c *cluster) awaitLinks(limit time.Duration, links []link, check func(link) error) error {
-	return await(limit, often, func() error {
+	return await(limit, pollInterval, func() error {
 		var errs []error
 		for _, l := range links {
 			errs = append(errs, check(l))
@@ -87,11 +87,11 @@ func (c *cluster) awaitLinks(limit time.Duration, links []link, check func(link)
 // other's topics. From then on gossip must lose nothing, whether or not a mesh has formed.
 func (c *cluster) awaitConnected(links []link) error {
 	for attempt := 1; ; attempt++ {
-		if err := c.awaitLinks(redialTime, links, c.connected); err != nil || c.gossipErr != nil {
+		if err := c.awaitLinks(redialTimeout, links, c.checkConnected); err != nil || c.gossipErr != nil {
 			return err
 		}
-		err := c.awaitLinks(greetingTime, links, c.acquainted)
-		if !errors.Is(err, errUnconnected) || attempt == 3 { // a dial that the proxy held may have given up
+		err := c.awaitLinks(topicsTimeout, links, c.checkTopicsKnown)
+		if !errors.Is(err, errUnconnected) || attempt == 3 { // retry: a dial that the proxy delayed may have given up
 			c.gossipErr = err
 			c.journal.noteError(err)
 			return nil
@@ -101,18 +101,18 @@ func (c *cluster) awaitConnected(links []link) error {
 
 var errUnconnected = errors.New("a link has no connection")
 
-func (c *cluster) connected(l link) error {
+func (c *cluster) checkConnected(l link) error {
 	if alive, _ := c.proxies[l].connections(); alive == 0 {
 		return errors.Join(problemf(l.from, "does not connect to n%d", l.to), errUnconnected)
 	}
 	return nil
 }
 
-func (c *cluster) acquainted(l link) error {
-	if err := c.connected(l); err != nil {
+func (c *cluster) checkTopicsKnown(l link) error {
+	if err := c.checkConnected(l); err != nil {
 		return err
 	}
-	for _, topic := range c.shared(l) {
+	for _, topic := range c.sharedTopics(l) {
 		for _, ends := range []link{l, {l.to, l.from}} {
 			if !c.members[ends.from].knows(c.members[ends.to], topic) {
 				return problemf(ends.from, "does not know that its peer n%d subscribes to %s", ends.to, topicName(topic))
@@ -125,9 +125,9 @@ func (c *cluster) acquainted(l link) error {
 // awaitDisconnected waits until the ends of the links have lost each other. It fails if they have
 // a connection that bypasses the proxy.
 func (c *cluster) awaitDisconnected(links []link) error {
-	return c.awaitLinks(patience, links, func(l link) error {
+	return c.awaitLinks(progressTimeout, links, func(l link) error {
 		from, to := c.members[l.from], c.members[l.to]
-		for _, topic := range c.shared(l) {
+		for _, topic := range c.sharedTopics(l) {
 			if from.knows(to, topic) || to.knows(from, topic) {
 				return problemf(l.from, "and n%d are still peers after their link was cut", l.to)
 			}
@@ -138,20 +138,20 @@ func (c *cluster) awaitDisconnected(links []link) error {
 
 // awaitHangUp waits until both ends have closed the dead connections of the links.
 func (c *cluster) awaitHangUp(links []link) error {
-	err := c.awaitLinks(hangUpTime, links, func(l link) error {
+	err := c.awaitLinks(hangUpTimeout, links, func(l link) error {
 		if _, dead := c.proxies[l].connections(); dead > 0 {
 			return problemf(l.from, "or n%d keeps a dead connection", l.to)
 		}
 		return nil
 	})
-	time.Sleep(time.Second) // no event says that a node has drawn its conclusions, right or wrong
+	time.Sleep(time.Second) // no event signals that a node has finished reacting to the closed connection
 	return err
 }
 
-// awaitIdle waits until each node has been without a message under way.
+// awaitIdle waits until each node has had a moment with no message in flight.
 func (c *cluster) awaitIdle() error {
 	for _, m := range c.members {
-		if err := await(patience, often, func() error { return checkAccounts(m.index, m.node.Relay().Stats()) }); err != nil {
+		if err := await(progressTimeout, pollInterval, func() error { return checkAccounts(m.index, m.node.Relay().Stats()) }); err != nil {
 			return err
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A witness notes what one run of a node gets.
+// A witness records the messages that a node receives between a start and a stop.
 type witness struct {
 	window time.Duration
 
 	mu        sync.Mutex
-	gossiped  hashes // came from a peer by gossip
-	delivered hashes // to the application
+	gossiped  hashes // messages that came from a peer by gossip
+	delivered hashes // messages delivered to the application
 	repeated  int    // deliveries of a message that was delivered before
-	late      int    // messages that were outside the window when they arrived
+	late      int    // messages that were older than window when they arrived
 }
 
 func newWitness(window time.Duration) *witness {
@@ -43,7 +43,7 @@ func (w *witness) validate(_ context.Context, env *message.Envelope) error {
 	return nil
 }
 
-// deliver is the application.
+// deliver is the relay stage that stands in for the application.
 func (w *witness) deliver(_ context.Context, env *message.Envelope) error {
 	hash, err := env.Hash(counters.Site{})
 	w.mu.Lock()

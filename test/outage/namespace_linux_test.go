@@ -11,15 +11,15 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// programVariable has the path of relaynode. It is set only inside the namespace.
-const programVariable = "MSGPATH_OUTAGE_RELAYNODE"
+// relaynodeEnv names the environment variable with the path of relaynode. It is set only inside the namespace.
+const relaynodeEnv = "MSGPATH_OUTAGE_RELAYNODE"
 
 // errNoNetwork is why the tests cannot run on this machine, or nil.
 var errNoNetwork error
 
 func TestMain(m *testing.M) {
 	switch {
-	case os.Getenv(programVariable) != "":
+	case os.Getenv(relaynodeEnv) != "":
 		errNoNetwork = openNetwork()
 	case testutil.SlowEnabled():
 		status, err := runInNamespace()
@@ -49,7 +49,7 @@ func runInNamespace() (status int, err error) {
 
 	// The tests mostly wait, so all run at once.
 	inside := exec.Command("/proc/self/exe", append([]string{"-test.parallel=8"}, os.Args[1:]...)...)
-	inside.Env = append(os.Environ(), programVariable+"="+program)
+	inside.Env = append(os.Environ(), relaynodeEnv+"="+program)
 	inside.Stdout, inside.Stderr = os.Stdout, os.Stderr
 	inside.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	if os.Getuid() != 0 {
@@ -67,7 +67,7 @@ func runInNamespace() (status int, err error) {
 	return 0, nil
 }
 
-// needNetwork begins each test.
+// needNetwork ends t unless slow tests are enabled and the namespace is set up. Otherwise it calls t.Parallel.
 func needNetwork(t *testing.T) {
 	t.Helper()
 	testutil.Slow(t)
@@ -77,7 +77,7 @@ func needNetwork(t *testing.T) {
 	t.Parallel()
 }
 
-// notTested ends a test that could not set up its case. Where these tests are required, as in CI, that is a failure.
+// notTested skips a test whose setup was impossible, or fails it if MSGPATH_REQUIRE_NETNS is set, as in CI.
 func notTested(t *testing.T, reason string) {
 	t.Helper()
 	if os.Getenv("MSGPATH_REQUIRE_NETNS") != "" {

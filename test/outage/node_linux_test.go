@@ -25,15 +25,15 @@ const (
 	topic        = "outage"
 	contentTopic = "/outage/1/numbers/plain"
 
-	// The transports, as parts of an address with a port.
+	// Multiaddr formats for each transport; %d is the port.
 	tcp  = "/tcp/%d"
 	quic = "/udp/%d/quic-v1"
 )
 
 var (
-	lastNode    atomic.Int32
-	lastMessage atomic.Uint64
-	client      = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 500}}
+	nodeCount    atomic.Int32
+	messageCount atomic.Uint64
+	client       = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 500}}
 
 	readyLine = regexp.MustCompile(`node is ready.* peer=(\w+)`)
 	meshLine  = regexp.MustCompile(`(?m)^msgpath_mesh_peers\S* (\d+)$`)
@@ -53,12 +53,12 @@ type entry struct {
 type node struct {
 	t       *testing.T
 	id      string
-	port    int // of TCP and QUIC; HTTP has the next one
+	port    int // TCP and QUIC use port, and HTTP uses port+1
 	logFile string
 	process *os.Process
 
 	mu       sync.Mutex
-	received map[uint64]int // by number
+	received map[uint64]int // how often each message number arrived
 }
 
 func must(t *testing.T, err error) {
@@ -68,7 +68,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// within reports whether done becomes true in time.
+// within polls done and reports whether it becomes true within limit.
 func within(limit time.Duration, done func() bool) bool {
 	for end := time.Now().Add(limit); !done(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -78,22 +78,22 @@ func within(limit time.Duration, done func() bool) bool {
 	return true
 }
 
-// start runs a node. It announces no address at which it listens, so a peer can dial it again only over the wire.
+// start runs a node. The node announces a dummy address, so a peer that redials cannot bypass the simulated link.
 func start(t *testing.T, flags ...string) *node {
 	t.Helper()
 	dir := t.TempDir()
-	n := &node{t: t, port: 20_000 + 2*int(lastNode.Add(1)), logFile: filepath.Join(dir, "log"), received: make(map[uint64]int)}
+	n := &node{t: t, port: 20_000 + 2*int(nodeCount.Add(1)), logFile: filepath.Join(dir, "log"), received: make(map[uint64]int)}
 	log, err := os.Create(n.logFile)
 	must(t, err)
 	defer log.Close()
-	cmd := exec.CommandContext(t.Context(), os.Getenv(programVariable), slices.Concat(flags, []string{
+	cmd := exec.CommandContext(t.Context(), os.Getenv(relaynodeEnv), slices.Concat(flags, []string{
 		"--topic=" + topic, "--identity=key", "--rest", fmt.Sprint("--http=127.0.0.1:", n.port+1), "--announce=/ip4/127.0.0.1/tcp/1",
 		fmt.Sprintf("--listen=/ip4/0.0.0.0"+tcp, n.port), fmt.Sprintf("--listen=/ip4/0.0.0.0"+quic, n.port),
 	})...)
 	cmd.Dir, cmd.Stderr = dir, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test has killed it
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of t.Context kills the process
 	n.process = cmd.Process
 
 	n.await("the start", func() bool { return readyLine.MatchString(n.log()) })
@@ -117,10 +117,12 @@ func (n *node) await(what string, done func() bool) {
 
 func (n *node) url(path string) string { return fmt.Sprint("http://127.0.0.1:", n.port+1, path) }
 
-// peer returns the flag with which a node dials this one over loopback.
-func (n *node) peer() string { return fmt.Sprintf("--peer=/ip4/127.0.0.1"+tcp+"/p2p/%s", n.port, n.id) }
+// peerFlag returns the flag with which a node dials this one over loopback.
+func (n *node) peerFlag() string {
+	return fmt.Sprintf("--peer=/ip4/127.0.0.1"+tcp+"/p2p/%s", n.port, n.id)
+}
 
-// subscribe reports whether the stream has begun.
+// subscribe opens the node's message stream and counts arrivals in n.received. It reports whether the stream opened.
 func (n *node) subscribe() bool {
 	stream, err := client.Get(n.url("/msgpath/v1/messages?pubsubTopic=" + topic))
 	must(n.t, err)
@@ -180,25 +182,25 @@ func suspend(d time.Duration, nodes ...*node) {
 	signal(syscall.SIGCONT)
 }
 
-// publish stamps a message and publishes it. It reports whether the node has accepted it.
+// publish publishes a message with the current timestamp, and reports whether the node accepted it.
 func (n *node) publish(number uint64, size int) bool {
 	e := entry{PubsubTopic: topic}
 	e.Message.ContentTopic = contentTopic
 	e.Message.Timestamp = time.Now().UnixNano()
 	e.Message.Payload = make([]byte, size)
 	binary.BigEndian.PutUint64(e.Message.Payload, number)
-	body, _ := json.Marshal(e) // an entry has no value that could fail
+	body, _ := json.Marshal(e) // marshaling an entry cannot fail
 	answer, err := client.Post(n.url("/msgpath/v1/messages"), "application/json", bytes.NewReader(body))
 	if err != nil {
 		n.t.Error(err)
 		return false
 	}
 	defer answer.Body.Close()
-	_, _ = io.Copy(io.Discard, answer.Body) // so that the connection is used again
+	_, _ = io.Copy(io.Discard, answer.Body) // so that the connection is reused
 	return answer.StatusCode == http.StatusOK
 }
 
-// offer begins to publish a message at each interval, and returns the numbers of those that were accepted.
+// offer starts one publish request per interval, concurrently, and returns the numbers of the accepted messages.
 func (n *node) offer(messages, size int, interval time.Duration) (accepted []uint64) {
 	var requests sync.WaitGroup
 	var mu sync.Mutex
@@ -206,7 +208,7 @@ func (n *node) offer(messages, size int, interval time.Duration) (accepted []uin
 	for i := range messages {
 		time.Sleep(time.Until(began.Add(time.Duration(i) * interval)))
 		requests.Go(func() {
-			if number := lastMessage.Add(1); n.publish(number, size) {
+			if number := messageCount.Add(1); n.publish(number, size) {
 				mu.Lock()
 				defer mu.Unlock()
 				accepted = append(accepted, number)

@@ -23,24 +23,24 @@ func TestShortOutages(t *testing.T) {
 		{transport: tcp, delay: 40 * time.Millisecond, outage: 9500 * time.Millisecond},
 		{transport: quic, delay: 20 * time.Millisecond, outage: 9500 * time.Millisecond},
 		{transport: tcp, delay: 20 * time.Millisecond, suspended: 15 * time.Second},
-		{transport: tcp, delay: 20 * time.Millisecond}, // keeps the hub accepting
+		{transport: tcp, delay: 20 * time.Millisecond}, // no fault, so that the hub keeps accepting messages
 	}
 	hub := start(t)
 	var leaves []*node
-	var lines []*wire
+	var links []*wire
 	for _, f := range faults {
 		w := wireTo(hub, f.delay, 100_000_000)
-		lines = append(lines, w)
-		leaves = append(leaves, start(t, w.peer(f.transport)))
+		links = append(links, w)
+		leaves = append(leaves, start(t, w.peerFlag(f.transport)))
 	}
 	hub.awaitMesh(len(leaves))
 
-	var disturbing sync.WaitGroup
+	var injectors sync.WaitGroup
 	for i, f := range faults {
-		disturbing.Go(func() {
+		injectors.Go(func() {
 			time.Sleep(time.Duration(2+i) * time.Second)
 			if f.outage > 0 {
-				lines[i].interrupt(f.outage)
+				links[i].interrupt(f.outage)
 			}
 			if f.suspended > 0 {
 				suspend(f.suspended, leaves[i])
@@ -49,7 +49,7 @@ func TestShortOutages(t *testing.T) {
 	}
 	const messages = 50
 	accepted := hub.offer(messages, 1000, 500*time.Millisecond)
-	disturbing.Wait()
+	injectors.Wait()
 	if len(accepted) != messages {
 		t.Errorf("the hub accepted %d of %d messages", len(accepted), messages)
 	}
@@ -63,7 +63,7 @@ func TestShortOutages(t *testing.T) {
 func TestOverloadByREST(t *testing.T) {
 	needNetwork(t)
 	publisher := start(t)
-	subscriber := start(t, "--archive=memory", wireTo(publisher, 20*time.Millisecond, 1_000_000).peer(tcp))
+	subscriber := start(t, "--archive=memory", wireTo(publisher, 20*time.Millisecond, 1_000_000).peerFlag(tcp))
 	publisher.awaitMesh(1)
 	const messages = 1800
 	accepted := publisher.offer(messages, 6000, time.Second/60)
@@ -79,10 +79,10 @@ func TestOverloadByREST(t *testing.T) {
 func TestSuspensionBeforeGraft(t *testing.T) {
 	needNetwork(t)
 	publisher := start(t)
-	middle := start(t, publisher.peer())
+	middle := start(t, publisher.peerFlag())
 	middle.awaitMesh(1)
 	for range 30 {
-		last := start(t, middle.peer())
+		last := start(t, middle.peerFlag())
 		middle.await("the connection", func() bool { return bytes.Contains(middle.get("/admin/v1/peers"), []byte(last.id)) })
 		accepted := publisher.offer(5, 100, 0)
 		middle.await("the messages", func() bool { return middle.countOnce(accepted) == 5 })
@@ -91,7 +91,7 @@ func TestSuspensionBeforeGraft(t *testing.T) {
 			last.requireAll("the last node", accepted)
 			return
 		}
-		must(t, last.process.Kill()) // a heartbeat came first
+		must(t, last.process.Kill()) // a heartbeat grafted the node too early; try again
 		middle.await("the last node to leave", func() bool { return middle.meshPeers() == 1 })
 	}
 	notTested(t, "the last node always entered the mesh before the messages came")

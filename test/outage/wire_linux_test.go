@@ -12,12 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The namespace has loopback and one TUN device with the address 10.77.0.1/16. A packet for 10.77.N.2 passes
-// wire N, and comes back with its two addresses exchanged, which leaves its checksums valid.
+// The namespace has loopback and one TUN device with the address 10.77.0.1/16. A packet for 10.77.N.2 crosses wire N,
+// a simulated link, and comes back with source and destination swapped, which leaves its checksums valid.
 var (
-	tun      *os.File
-	wires    sync.Map // *wire by N
-	lastWire atomic.Int32
+	tun       *os.File
+	wires     sync.Map // *wire by N
+	wireCount atomic.Int32
 )
 
 func openNetwork() error {
@@ -82,29 +82,29 @@ func route() {
 		}
 		data := slices.Concat(buffer[:source], buffer[destination:transport], buffer[source:destination], buffer[transport:n])
 		if port := int(binary.BigEndian.Uint16(data[transport+2:])); port == w.to.port {
-			w.there.carry(data)
+			w.forward.carry(data)
 		} else {
 			w.back.carry(data)
 		}
 	}
 }
 
-// A wire leads to a node that listens.
+// A wire is a simulated link to a listening node.
 type wire struct {
-	number      int32
-	to          *node
-	there, back *lane
-	down        atomic.Bool // every packet is dropped
+	number        int32
+	to            *node
+	forward, back *lane
+	down          atomic.Bool // every packet is dropped
 }
 
 func wireTo(to *node, delay time.Duration, bitsPerSecond int) *wire {
-	w := &wire{number: lastWire.Add(1), to: to, there: newLane(delay, bitsPerSecond), back: newLane(delay, bitsPerSecond)}
+	w := &wire{number: wireCount.Add(1), to: to, forward: newLane(delay, bitsPerSecond), back: newLane(delay, bitsPerSecond)}
 	wires.Store(w.number, w)
 	return w
 }
 
-// peer returns the flag with which a node dials over the wire.
-func (w *wire) peer(transport string) string {
+// peerFlag returns the flag with which a node dials over the wire.
+func (w *wire) peerFlag(transport string) string {
 	return fmt.Sprintf("--peer=/ip4/10.77.%d.2"+transport+"/p2p/%s", w.number, w.to.port, w.to.id)
 }
 
@@ -115,10 +115,10 @@ func (w *wire) interrupt(d time.Duration) {
 	w.down.Store(false)
 }
 
-// A lane is one direction of a wire. Its bottleneck buffers a second of traffic.
+// A lane is one direction of a wire. It queues up to a second of traffic and drops the rest.
 type lane struct {
 	delay, perByte time.Duration
-	idleAt         time.Time // of the bottleneck
+	idleAt         time.Time // when the queue will be empty
 	inFlight       chan packet
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
+// Archive fixtures in testdata, named by database and schema version.
 const (
 	sqlite4, postgres2 = "c9d9362/archive-4.db", "c9d9362/archive-2.sql"
 	sqlite5, postgres3 = "a993f02/archive-5.db", "a993f02/archive-3.sql"
@@ -32,7 +33,7 @@ const (
 )
 
 var (
-	oldArchives = []string{sqlite4, postgres2}
+	oldArchives = []string{sqlite4, postgres2} // cannot be read without a migration
 	archives    = []string{sqlite4, postgres2, sqlite5, postgres3, postgres4, sqlite6, postgres5, sqlite7}
 )
 
@@ -64,10 +65,10 @@ func (d database) versionTable() string { return d.dialect("goose_db_version", "
 
 // checkAnswers opens d and compares its query results with those of the release that wrote the fixture.
 func checkAnswers(ctx context.Context, fixture string, d database) error {
-	return checkAnswersOf(ctx, fixture, d, false)
+	return checkAnswersInMode(ctx, fixture, d, false)
 }
 
-func checkAnswersOf(ctx context.Context, fixture string, d database, readOnly bool) (err error) {
+func checkAnswersInMode(ctx context.Context, fixture string, d database, readOnly bool) (err error) {
 	answers, err := os.ReadFile(filepath.Join("testdata", filepath.Dir(fixture), "answers.jsonl"))
 	if err != nil {
 		return err
@@ -110,8 +111,8 @@ func checkAnswersOf(ctx context.Context, fixture string, d database, readOnly bo
 	return checkSize(ctx, b, fixtureMessages)
 }
 
-// checkSize checks that b holds this many messages, all intact, and that its size is their sum, less at most the
-// allowance of a migration from one of the oldArchives.
+// checkSize checks that b holds the given number of messages, all intact, and that b.Size is the sum of their sizes.
+// b.Size may be lower by an allowance: the growth that a migration caused, up to archive.RowBytes per message.
 func checkSize(ctx context.Context, b archive.Backend, messages int) error {
 	rows, err := b.Select(ctx, archive.Selection{Data: true, Sizes: true, Limit: messages + 1})
 	if err != nil {
@@ -177,7 +178,7 @@ func TestArchiveCheckCanFail(t *testing.T) {
 		"DELETE FROM messages WHERE timestamp = -1",
 		"UPDATE messages SET rate_limit_proof = NULL WHERE length(rate_limit_proof) = 0",
 	} {
-		d := restore(t, sqlite4)
+		d := copyFixture(t, sqlite4)
 		d.exec(t, change)
 		if err := checkAnswers(t.Context(), sqlite4, d); err == nil || !strings.Contains(err.Error(), "the release returned") {
 			t.Errorf("%s: error %v, want different answers", change, err)
@@ -196,8 +197,8 @@ func TestNewerArchiveIsRefused(t *testing.T) {
 		db := d.connect(t)
 		_, err := db.Exec("INSERT INTO " + d.versionTable() + " (version_id, is_applied) VALUES (99, TRUE)")
 		must(t, err)
-		if !d.isPostgres() { // as a killed node leaves it: the version is only in the WAL
-			killed := restore(t, fixture)
+		if !d.isPostgres() { // a killed node may leave the new version only in the WAL
+			killed := copyFixture(t, fixture)
 			must(t, os.WriteFile(string(killed)+"-wal", readFile(t, string(d)+"-wal"), 0o600))
 			refused(killed)
 		}

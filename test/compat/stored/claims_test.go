@@ -20,10 +20,10 @@ func (d database) join(t *testing.T, hash message.Algorithm) error {
 	return b.Join(t.Context(), hash, archive.Retention{})
 }
 
-// The hash of an archive of any release is recorded, and outlasts its messages.
+// An archive of an earlier release records its hash algorithm, and refuses another even when it has no messages left.
 func TestHashIsKept(t *testing.T) {
 	eachDatabase(t, []string{postgres2, postgres3, postgres4}, func(t *testing.T, fixture string, d database) {
-		if fixture == postgres4 { // it has recorded its hash
+		if fixture == postgres4 { // this fixture already records its algorithm
 			must(t, d.openAndClose(t.Context(), false))
 		} else {
 			must(t, d.join(t, message.Blake3))
@@ -33,8 +33,8 @@ func TestHashIsKept(t *testing.T) {
 	})
 }
 
-// Later versions only add tables and an index. So version 3 is read as it is, and its nodes go on during
-// and after the migration.
+// Schema versions after 3 only add tables and an index. So a version 3 archive is readable without a migration, and
+// old nodes can keep writing during and after the migration.
 func TestRollingUpgrade(t *testing.T) {
 	eachDatabase(t, []string{postgres3}, func(t *testing.T, _ string, d database) {
 		before := d.snapshot(t)
@@ -50,7 +50,7 @@ func TestRollingUpgrade(t *testing.T) {
 		defer db.Close()
 		const insert = `INSERT INTO messages (timestamp, hash, stamped, size, checksum, topic, content_topic, payload)
 			VALUES (0, sha256($1), FALSE, 0, 0, '', '', '')`
-		old, err := db.Begin() // the build of the index waits for it, and so is still under way below
+		old, err := db.Begin() // the index build waits for this transaction, so it overlaps the inserts below
 		must(t, err)
 		_, err = old.Exec(insert, []byte("before"))
 		must(t, err)
@@ -69,7 +69,7 @@ func TestRollingUpgrade(t *testing.T) {
 	})
 }
 
-// A node whose role does not own the tables cannot migrate them, and works once the owner has.
+// A node whose role does not own the tables cannot migrate them, but works after the owner has migrated them.
 func TestNewTablesKeepGrants(t *testing.T) {
 	eachDatabase(t, []string{postgres3}, func(t *testing.T, _ string, d database) {
 		id := strings.ToLower(rand.Text())
@@ -78,11 +78,12 @@ func TestNewTablesKeepGrants(t *testing.T) {
 			ALTER TABLE messages OWNER TO owner_ID; ALTER TABLE messages_size OWNER TO owner_ID; ALTER TABLE messages_version OWNER TO owner_ID;
 			GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO node_ID;
 			GRANT SELECT ON ALL TABLES IN SCHEMA public TO dump_ID`, "ID", id))
-		as := func(role string) database { return d + database("&role="+url.QueryEscape(role+"_"+id)) }
-		d.requireRefused(t, "the role that owns the tables", func() error { return as("node").join(t, message.Blake3) })
-		must(t, as("owner").openAndClose(t.Context(), false))
-		must(t, as("node").join(t, message.Blake3))
-		must(t, as("owner").join(t, message.Blake3))
-		as("dump").dump(t)
+		asRole := func(role string) database { return d + database("&role="+url.QueryEscape(role+"_"+id)) }
+		d.requireRefused(t, "the role that owns the tables",
+			func() error { return asRole("node").join(t, message.Blake3) })
+		must(t, asRole("owner").openAndClose(t.Context(), false))
+		must(t, asRole("node").join(t, message.Blake3))
+		must(t, asRole("owner").join(t, message.Blake3))
+		asRole("dump").dump(t)
 	})
 }

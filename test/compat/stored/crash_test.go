@@ -18,21 +18,21 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/powerloss"
 )
 
-// The environment of a test binary that opens an archive and is killed.
-const victimArchive, victimStep = "MSGPATH_VICTIM_ARCHIVE", "MSGPATH_VICTIM_STEP"
+// These environment variables tell a child process which archive to open, and at which step to kill itself.
+const childArchiveEnv, childStepEnv = "MSGPATH_VICTIM_ARCHIVE", "MSGPATH_VICTIM_STEP"
 
-// killer kills the process at the n-th use of the context. A migration uses it for every SQLite row
+// killingContext kills the process at the n-th call of Done or Err. A migration checks its context for every SQLite row
 // and every PostgreSQL statement.
-type killer struct {
+type killingContext struct {
 	context.Context
 	steps atomic.Int64
 	n     int64
 }
 
-func (k *killer) Done() <-chan struct{} { k.step(); return nil }
-func (k *killer) Err() error            { k.step(); return nil }
+func (k *killingContext) Done() <-chan struct{} { k.step(); return nil }
+func (k *killingContext) Err() error            { k.step(); return nil }
 
-func (k *killer) step() {
+func (k *killingContext) step() {
 	if k.steps.Add(1) == k.n {
 		self, _ := os.FindProcess(os.Getpid())
 		panic(self.Kill())
@@ -41,9 +41,9 @@ func (k *killer) step() {
 
 func openUntilKilled(name string) {
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stdout, nil)))
-	n, err := strconv.ParseInt(os.Getenv(victimStep), 10, 64)
+	n, err := strconv.ParseInt(os.Getenv(childStepEnv), 10, 64)
 	if err == nil {
-		err = database(name).openAndClose(&killer{Context: context.Background(), n: n}, false)
+		err = database(name).openAndClose(&killingContext{Context: context.Background(), n: n}, false)
 	}
 	if err != nil {
 		panic(err)
@@ -61,7 +61,7 @@ func TestKilledMigration(t *testing.T) {
 		kills, interrupted := 0, 0
 		for step := stride; ; step += stride {
 			cmd := exec.CommandContext(t.Context(), os.Args[0])
-			cmd.Env = append(os.Environ(), victimArchive+"="+string(d), fmt.Sprint(victimStep, "=", step))
+			cmd.Env = append(os.Environ(), childArchiveEnv+"="+string(d), fmt.Sprint(childStepEnv, "=", step))
 			out, err := cmd.CombinedOutput()
 			if err == nil {
 				break
@@ -72,7 +72,7 @@ func TestKilledMigration(t *testing.T) {
 			kills++
 			if d.query(t, version) != oldVersion {
 				must(t, checkAnswers(t.Context(), fixture, d))
-				d = restore(t, fixture)
+				d = copyFixture(t, fixture)
 			} else if d.dump(t) != oldDump {
 				t.Fatalf("killed at step %d: the migration was not rolled back", step)
 			} else if strings.Contains(string(out), "migrating archive") {
@@ -93,7 +93,7 @@ func archiveOn(disk *powerloss.Disk) database { return database(filepath.Join(di
 func diskWithOldArchive(t *testing.T) *powerloss.Disk {
 	t.Helper()
 	disk := powerloss.New(t)
-	must(t, os.CopyFS(disk.Dir, os.DirFS(filepath.Dir(string(restore(t, sqlite4))))))
+	must(t, os.CopyFS(disk.Dir, os.DirFS(filepath.Dir(string(copyFixture(t, sqlite4))))))
 	must(t, filepath.WalkDir(disk.Dir, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == disk.Dir {
 			return err
@@ -121,12 +121,12 @@ func TestPowerFailureDuringMigration(t *testing.T) {
 	migrated := make(map[bool]int)
 	for operations := first; operations <= disk.Len(); operations++ {
 		for range repeats {
-			left := disk.Lose(t, random, operations)
-			migrated[archiveOn(left).openAndClose(t.Context(), true) == nil]++
-			if err := checkAnswers(t.Context(), sqlite4, archiveOn(left)); err != nil {
+			crashed := disk.Lose(t, random, operations)
+			migrated[archiveOn(crashed).openAndClose(t.Context(), true) == nil]++
+			if err := checkAnswers(t.Context(), sqlite4, archiveOn(crashed)); err != nil {
 				t.Fatalf("power failure after %d operations: %v", operations-first, err)
 			}
-			left.Close()
+			crashed.Close()
 		}
 	}
 	t.Logf("%d rolled back, %d committed", migrated[false], migrated[true])

@@ -27,8 +27,8 @@ func emptyLike(t *testing.T, fixture string) database {
 	return database(filepath.Join(t.TempDir(), "copy.db"))
 }
 
-// restore returns a writable copy of a fixture.
-func restore(t *testing.T, fixture string) database {
+// copyFixture returns a writable copy of a fixture.
+func copyFixture(t *testing.T, fixture string) database {
 	t.Helper()
 	d, data := emptyLike(t, fixture), readFile(t, "testdata", fixture)
 	if d.isPostgres() {
@@ -48,12 +48,12 @@ func eachDatabase(t *testing.T, fixtures []string, test func(t *testing.T, fixtu
 	for _, fixture := range fixtures {
 		t.Run(fixture, func(t *testing.T) {
 			t.Parallel()
-			test(t, fixture, restore(t, fixture))
+			test(t, fixture, copyFixture(t, fixture))
 		})
 	}
 }
 
-// dialect chooses between a SQLite and a PostgreSQL text.
+// dialect returns the argument that matches d's kind of database.
 func (d database) dialect(forSQLite, forPostgres string) string {
 	if d.isPostgres() {
 		return forPostgres

@@ -82,8 +82,8 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) e
 		}))
 	}
 
-	// Earlier releases noted no time of completion. The payload is deleted in the end nevertheless.
-	purged, err := db.Purge(ctx, in.ID, -100*365*24*time.Hour, 10) // whatever the writer's clock was
+	// Purge must delete the payload even if the release that completed the message did not record when.
+	purged, err := db.Purge(ctx, in.ID, -100*365*24*time.Hour, 10) // a negative age, so clock skew cannot matter
 	must(t, err)
 	note("purged: %d", purged)
 
@@ -103,7 +103,7 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) e
 
 func TestDelivery(t *testing.T) {
 	eachDatabase(t, deliveries, func(t *testing.T, fixture string, d database) {
-		// The work must be due even if this machine's clock is behind the writer's.
+		// The work must be due even if this machine's clock is behind the one that wrote the fixture.
 		d.exec(t, "UPDATE delivery_work SET available_at = available_at - "+d.dialect("50 * 365 * 86400000", "interval '50 years'"))
 		must(t, checkDelivery(t, fixture, d))
 	})

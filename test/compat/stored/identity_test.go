@@ -19,7 +19,7 @@ func storedOrder(payload, key string) delivery.Message {
 	return delivery.Message{Key: key, Topic: "orders", ContentTopic: "/shop/1/order/json", Payload: []byte(payload), Timestamp: 1_700_000_000e9}
 }
 
-func word(i int) func(delivery.Message) string {
+func nthWord(i int) func(delivery.Message) string {
 	return func(m delivery.Message) string { return strings.Fields(string(m.Payload))[i] }
 }
 
@@ -36,8 +36,8 @@ func (d database) deliveryDatabase(t *testing.T) delivery.Database[*sql.Tx] {
 	return sqlite.New(conn)
 }
 
-// checkIdentities migrates d and gives a consumer copies of its stored messages, once with each of the options.
-// Its pending messages must then be handled once each, with the keys that they were stored with.
+// checkIdentities migrates d and offers the consumer duplicates of its stored messages, once for each of options.
+// The pending messages must then be handled once each, with the keys that they were stored with.
 func checkIdentities(t *testing.T, d database, consumer string, options []delivery.Options, incoming []delivery.Message, outgoing delivery.Message, pending int) {
 	ctx := t.Context()
 	d.exec(t, "UPDATE delivery_work SET available_at = available_at - "+d.dialect("50 * 365 * 86400000", "interval '50 years'"))
@@ -98,7 +98,8 @@ func TestUpgradeRepeatsNoEffect(t *testing.T) {
 		for _, payload := range []string{"completed", "dead", "retried", "pending"} {
 			incoming = append(incoming, storedOrder(payload, ""))
 		}
-		options := []delivery.Options{{}, {Tenant: word(0)}, {Key: word(0)}, {Key: word(0), Tenant: word(0)}}
+		options := []delivery.Options{{}, {Tenant: nthWord(0)}, {Key: nthWord(0)},
+			{Key: nthWord(0), Tenant: nthWord(0)}}
 		checkIdentities(t, d, "billing", options, incoming, storedOrder("outgoing", ""), 2)
 	})
 }
@@ -109,13 +110,13 @@ func TestUpgradeKeepsKeys(t *testing.T) {
 		"deploys/delivery-4.db", "deploys/delivery-7.sql", "adoptions/delivery-4.db", "adoptions/delivery-8.sql",
 	}
 	eachDatabase(t, fixtures, func(t *testing.T, _ string, d database) {
-		checkIdentities(t, d, "keys", []delivery.Options{{Key: word(1), Tenant: word(0)}}, []delivery.Message{
+		checkIdentities(t, d, "keys", []delivery.Options{{Key: nthWord(1), Tenant: nthWord(0)}}, []delivery.Message{
 			storedOrder("anna 1", ""), storedOrder("anna 2", ""), storedOrder("bert 2", ""), storedOrder("anna 3", ""), storedOrder("anna 4", "event-4"),
 		}, storedOrder("anna 5", "request-5"), 5)
 	})
 }
 
-// requireAnswers migrates d and gives a consumer one payload with each of the keys.
+// requireAnswers migrates d, calls Accept with payload and each of keys, and compares the answers with want.
 func requireAnswers(t *testing.T, d database, consumer, payload string, keys []string, want ...delivery.Answer) {
 	inbox, err := delivery.New(d.deliveryDatabase(t), delivery.Options{Consumer: consumer})
 	must(t, err)
@@ -132,7 +133,8 @@ func requireAnswers(t *testing.T, d database, consumer, payload string, keys []s
 	}
 }
 
-// A message that any release has stored without a key is taken for the copy of only one event with a key.
+// A message that a release stored without a key is adopted by the first keyed message with the same content: that one
+// counts as its duplicate. The same content with another key is a new message.
 func TestStoredMessageIsAdoptedOnce(t *testing.T) {
 	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
 		requireAnswers(t, d, "billing", "completed", []string{"event-1", "event-2", "event-1", ""},

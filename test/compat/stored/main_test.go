@@ -17,7 +17,7 @@ var slow = testutil.SlowEnabled()
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
-	if name := os.Getenv(victimArchive); name != "" {
+	if name := os.Getenv(childArchiveEnv); name != "" {
 		openUntilKilled(name)
 		return
 	}

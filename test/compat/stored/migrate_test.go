@@ -44,8 +44,8 @@ func TestConcurrentMigrations(t *testing.T) {
 	})
 }
 
-// A writer of the old schema stays connected. What it stored before the migration is kept, which
-// takes several batches, and its prepared insert fails afterwards.
+// A writer of the old schema stays connected during the migration. Its rows, which fill several migration batches,
+// are kept, and its prepared insert fails afterwards.
 func TestOldWriter(t *testing.T) {
 	eachDatabase(t, oldArchives, func(t *testing.T, _ string, d database) {
 		const added = 1100
@@ -65,7 +65,7 @@ func TestOldWriter(t *testing.T) {
 			_, err := tx.Stmt(statement).Exec(values(i)...)
 			must(t, err)
 		}
-		if !d.isPostgres() { // the writer also kept the size, from which the migration takes its allowance
+		if !d.isPostgres() { // the old writer also updated the size, on which the migration's allowance depends
 			_, err = tx.Exec("UPDATE segments SET bytes = bytes + ? WHERE number = 0", added*(archive.SizeOf(sample.Topic, sample.Message)-archive.RowBytes))
 			must(t, err)
 		}
@@ -82,7 +82,7 @@ func TestOldWriter(t *testing.T) {
 	})
 }
 
-// requireCorrupt fails unless d has this many corrupt messages, and is intact once they are deleted.
+// requireCorrupt fails unless d has want corrupt messages, and is intact once they are deleted.
 func (d database) requireCorrupt(t *testing.T, want int) {
 	t.Helper()
 	b := d.backend(t)
@@ -120,14 +120,14 @@ func TestUnknownHashIsRefused(t *testing.T) {
 func TestMigrateSegments(t *testing.T) {
 	segment := func(d database, name string) string { return filepath.Join(sqlite.PayloadDir(string(d)), name) }
 	t.Run("corrupt", func(t *testing.T) {
-		d := restore(t, sqlite4)
+		d := copyFixture(t, sqlite4)
 		data := readFile(t, segment(d, "00000002"))
 		data[100] ^= 1
 		must(t, os.WriteFile(segment(d, "00000002"), data, 0o600))
 		d.requireCorrupt(t, 1)
 	})
 	t.Run("missing", func(t *testing.T) {
-		d := restore(t, sqlite4)
+		d := copyFixture(t, sqlite4)
 		size := len(readFile(t, segment(d, "00000002")))
 		must(t, os.Remove(segment(d, "00000002")))
 		d.requireNotMigrated(t, "payloads are missing")
@@ -135,7 +135,7 @@ func TestMigrateSegments(t *testing.T) {
 		d.requireCorrupt(t, 2)
 	})
 	t.Run("unfinished copy", func(t *testing.T) {
-		d := restore(t, sqlite4)
+		d := copyFixture(t, sqlite4)
 		whole := readFile(t, segment(d, "00000002"))
 		for _, size := range []int64{100, 0} {
 			must(t, os.Truncate(segment(d, "00000002"), size))
@@ -145,7 +145,7 @@ func TestMigrateSegments(t *testing.T) {
 		must(t, checkAnswers(t.Context(), sqlite4, d))
 	})
 	t.Run("unsynced and lost", func(t *testing.T) {
-		d := restore(t, sqlite4)
+		d := copyFixture(t, sqlite4)
 		d.exec(t, `UPDATE synced SET segment = 3, "offset" = 4096`)
 		must(t, os.Remove(segment(d, "00000004")))
 		b := d.backend(t)
@@ -158,7 +158,7 @@ func TestMigrateSegments(t *testing.T) {
 
 // A record that SQLite cannot decode does not keep the other messages from migrating.
 func TestMigrateUnreadableRecord(t *testing.T) {
-	d := restore(t, sqlite4)
+	d := copyFixture(t, sqlite4)
 	d.exec(t, "VACUUM") // removes stale copies of records
 	data := readFile(t, string(d))
 	const hashType, topicType = 12 + 2*32, 13 + 2*14 // serial types in a record's header
@@ -186,7 +186,7 @@ func TestMigrationKeepsOperatorChanges(t *testing.T) {
 }
 
 func TestSQLiteMigrationRefusesOperatorAdditions(t *testing.T) {
-	d := restore(t, sqlite4)
+	d := copyFixture(t, sqlite4)
 	for object, definition := range map[string]string{
 		"index mine":   "ON messages (topic)",
 		"trigger mine": "AFTER DELETE ON messages BEGIN SELECT 1; END",

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestRelaynode upgrades as an operator does: it starts the node on its old identity key and archive,
+// This test upgrades as an operator does: it starts the node on its old identity key and archive,
 // then verifies and backs up the archive.
 func TestRelaynode(t *testing.T) {
 	if !slow && os.Getenv("MSGPATH_COMPAT_TESTS") == "" {

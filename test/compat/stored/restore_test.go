@@ -6,7 +6,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
-// A copy of an archive of any release is restored. It is the restored file that is migrated.
+// Restore accepts a backup from any release. It migrates the restored file and leaves the backup unchanged.
 func TestRestore(t *testing.T) {
 	eachDatabase(t, []string{sqlite4, sqlite5, sqlite6, sqlite7}, func(t *testing.T, fixture string, backup database) {
 		before, d := backup.snapshot(t), emptyLike(t, fixture)

@@ -9,7 +9,8 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// countedBytes returns the sum of the messages' sizes as d has recorded it, without the allowance of a migration.
+// countedBytes returns the total size of the messages as recorded in d. It does not deduct the allowance, which is
+// the growth that a migration caused.
 func (d database) countedBytes(t *testing.T) int64 {
 	t.Helper()
 	sum := d.query(t, d.dialect("SELECT sum(bytes) FROM segments", "SELECT sum(bytes)::bigint FROM messages_size WHERE shard >= 0"))
@@ -18,7 +19,7 @@ func (d database) countedBytes(t *testing.T) int64 {
 	return bytes
 }
 
-// An archive that its release has filled to the last byte of its limit loses nothing at any start.
+// An archive that an earlier release filled exactly to its size limit loses no message on upgrade or later restarts.
 func TestFullArchivesStayWhole(t *testing.T) {
 	eachDatabase(t, archives, func(t *testing.T, fixture string, d database) {
 		start := func(limit int64) (messages int64) {
@@ -32,7 +33,7 @@ func TestFullArchivesStayWhole(t *testing.T) {
 			return size.Messages
 		}
 		full := d.countedBytes(t)
-		if fixture == sqlite7 { // it has the allowance of version 4
+		if fixture == sqlite7 { // this fixture has an allowance from its migration from version 4
 			full -= fixtureMessages * archive.RowBytes
 		}
 		for i := range 3 {

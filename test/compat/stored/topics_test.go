@@ -7,11 +7,11 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
-// An operator backs up and verifies an archive before the upgrade, and so before it has the index.
+// An operator backs up and verifies an archive before the upgrade, and so before it has the topic index.
 func TestReadOnlyWithoutIndex(t *testing.T) {
 	eachDatabase(t, []string{sqlite5, postgres3, postgres4}, func(t *testing.T, fixture string, d database) {
 		before := d.snapshot(t)
-		must(t, checkAnswersOf(t.Context(), fixture, d, true))
+		must(t, checkAnswersInMode(t.Context(), fixture, d, true))
 		if !d.isPostgres() {
 			backup := emptyLike(t, fixture)
 			must(t, sqlite.Backup(t.Context(), string(d), string(backup), func(int64, int64) {}))
@@ -23,14 +23,14 @@ func TestReadOnlyWithoutIndex(t *testing.T) {
 	})
 }
 
-// The earlier release must still open a file that this one has refused.
+// The earlier release must still open a file that this release has refused.
 func TestRefusedFileGetsNoIndex(t *testing.T) {
-	d := restore(t, sqlite5)
+	d := copyFixture(t, sqlite5)
 	must(t, os.RemoveAll(sqlite.PayloadDir(string(d))))
 	d.requireNotMigrated(t, "the payloads are not there")
 }
 
-// A build that was interrupted leaves an invalid index, which no query uses.
+// An interrupted index build leaves an invalid index, which no query uses.
 func TestInterruptedIndexIsBuiltAgain(t *testing.T) {
 	eachDatabase(t, []string{postgres4}, func(t *testing.T, fixture string, d database) {
 		db := d.connect(t)
