@@ -46,7 +46,8 @@ func testFreshClone(t *testing.T, user shell) {
 // followReadme runs the README's first shell block. It skips the block's make targets but checks that CI runs them.
 // The make targets that the README's text names must exist.
 func followReadme(t *testing.T, user shell) {
-	readme, bin := read(t, user.dir, "README.md"), t.TempDir()
+	readme := read(t, user.dir, "README.md")
+	bin := t.TempDir()
 	_, block, _ := strings.Cut(readme, "```sh\n")
 	block, _, _ = strings.Cut(block, "```")
 	inCI := strings.Fields(user.run(t, `sed -n 's/^for goal in \(.*\); do/\1/p' .ci/run; sed -n 's/^checks := //p' Makefile`))

@@ -85,7 +85,8 @@ func documentedScript(t *testing.T, heading string) string {
 // without cgo they match those of make dist and make prove-zero. Without DWARF, programs link faster.
 func newUser(t *testing.T) shell {
 	t.Helper()
-	ours, bin := shell{dir: root}, t.TempDir()
+	ours := shell{dir: root}
+	bin := t.TempDir()
 	user := shell{dir: t.TempDir()}.with(
 		"CHECKOUT="+t.TempDir(), "XDG_CACHE_HOME="+t.TempDir(), "GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"),
 		"GOMODCACHE="+t.TempDir(), "GOCACHE="+ours.run(t, "go env GOCACHE"),

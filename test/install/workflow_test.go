@@ -132,7 +132,8 @@ func firstPush(commit func(string) string) event {
 }
 
 func testWorkflow(t *testing.T, user shell) {
-	w, temp := readWorkflow(t), t.TempDir()
+	w := readWorkflow(t)
+	temp := t.TempDir()
 	w.Env["MSGPATH_REPOSITORY"] = user.run(t, `echo "$CHECKOUT"`)
 	w.Env["MSGPATH_COMMIT"] = user.run(t, `git -C "$CHECKOUT" rev-parse main`)
 	const secondDecode = `sed -i 's/return note, nil/return note, json.Unmarshal(data, note)/' notes/notes.go`

@@ -39,7 +39,8 @@ type backup struct {
 
 // start runs the node and returns the address that it listens on.
 func (m *member) start() (address string, err error) {
-	o, w := m.options, newWitness(m.options.ArchiveWindow)
+	o := m.options
+	w := newWitness(m.options.ArchiveWindow)
 	o.Relay.Stages = []relay.Stage{w.deliver}
 	o.Relay.Validators = []relay.Validator{w.validate}
 	o.Relay.ValidateInline = relay.InlineAlways // as without a validator
@@ -54,7 +55,9 @@ func (m *member) start() (address string, err error) {
 	case err := <-ended:
 		return "", problemf(m.index, "did not start: %v", err)
 	}
-	m.node, m.witness, m.ended = n, w, ended
+	m.node = n
+	m.witness = w
+	m.ended = ended
 	port, err := n.AddrInfo().Addrs[0].ValueForProtocol(multiaddr.P_TCP)
 	return net.JoinHostPort("127.0.0.1", port), err
 }

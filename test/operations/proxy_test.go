@@ -111,7 +111,8 @@ func (p *proxy) forward(c *proxyConn, from, to net.Conn) {
 			c.cut()
 		}
 		p.change(func() {
-			if c.open--; c.open == 0 {
+			c.open--
+			if c.open == 0 {
 				c.cut()
 				p.conns = slices.DeleteFunc(p.conns, func(other *proxyConn) bool { return other == c })
 			}

@@ -16,7 +16,8 @@ import (
 // application it retries after an error, unless the node has no peers. It returns the
 // acknowledged messages, and the error that ended the burst.
 func (c *cluster) publish(b burst, duration time.Duration) (sent []message.Hash, err error) {
-	from, o := c.members[b.from].node.Relay(), origin{b.topic, fmt.Sprintf("step %d (%v)", c.journal.step, b)}
+	from := c.members[b.from].node.Relay()
+	o := origin{b.topic, fmt.Sprintf("step %d (%v)", c.journal.step, b)}
 	for range b.messages {
 		ctx, cancel := context.WithTimeout(context.Background(), progressTimeout)
 		var hash message.Hash

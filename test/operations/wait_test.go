@@ -45,7 +45,8 @@ const minSyncRounds = 4
 // awaitSync is like await, for a check that depends on store sync. A hub syncs with its leaves one after another, which
 // on a busy machine can outlast progressTimeout. So it also waits for minSyncRounds, if that takes longer.
 func (c *cluster) awaitSync(check func() error) error {
-	began, before := time.Now(), c.sessionsBegun()
+	began := time.Now()
+	before := c.sessionsBegun()
 	for {
 		err := await(progressTimeout, time.Second, check)
 		roundsDone := true

@@ -115,7 +115,8 @@ func TestPowerFailureDuringMigration(t *testing.T) {
 	if slow {
 		repeats = 10
 	}
-	disk, random := diskWithOldArchive(t), rand.New(rand.NewPCG(1, 1))
+	disk := diskWithOldArchive(t)
+	random := rand.New(rand.NewPCG(1, 1))
 	first := disk.Len()
 	must(t, archiveOn(disk).openAndClose(t.Context(), false))
 	migrated := make(map[bool]int)

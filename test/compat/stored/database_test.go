@@ -30,7 +30,8 @@ func emptyLike(t *testing.T, fixture string) database {
 // copyFixture returns a writable copy of a fixture.
 func copyFixture(t *testing.T, fixture string) database {
 	t.Helper()
-	d, data := emptyLike(t, fixture), readFile(t, "testdata", fixture)
+	d := emptyLike(t, fixture)
+	data := readFile(t, "testdata", fixture)
 	if d.isPostgres() {
 		d.exec(t, string(data))
 		return d

@@ -66,7 +66,8 @@ func checkIdentities(t *testing.T, d database, consumer string, options []delive
 	}
 	must(t, db.Transact(ctx, func(tx *sql.Tx) error { _, err := inbox.Enqueue(ctx, tx, outgoing); return err }))
 	in, out, err := inbox.Status(ctx)
-	if must(t, err); in.Pending != pending || out.Pending != 1 {
+	must(t, err)
+	if in.Pending != pending || out.Pending != 1 {
 		t.Fatalf("%d incoming and %d outgoing messages are pending, want %d and 1", in.Pending, out.Pending, pending)
 	}
 
@@ -87,7 +88,8 @@ func checkIdentities(t *testing.T, d database, consumer string, options []delive
 		case <-ctx.Done():
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("handled the ids and keys %q, want %q", got, want)
 	}
 }
