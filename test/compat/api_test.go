@@ -60,7 +60,7 @@ func compareWithTable(found map[string]string, table string) (problems []string)
 	return problems
 }
 
-func TestAPIKeepsLastRelease(t *testing.T) {
+func TestAPIIsCompatibleWithLastRelease(t *testing.T) {
 	last := releases.All()[len(releases.All())-1]
 	old := unpack(t, releaseFiles(t, last))
 	oldCounters, counters := filepath.Join(old, "counters"), filepath.Join(root, "counters")

@@ -9,7 +9,7 @@ import (
 )
 
 // The script of "make vuln" runs on small modules, with a local vulnerability database.
-func TestVuln(t *testing.T) {
+func TestVulnScriptExitCodes(t *testing.T) {
 	skipUnlessCompat(t)
 	const modified = `"modified": "2026-01-01T00:00:00Z"`
 	dir := unpack(t, mapFS(map[string]string{

@@ -71,7 +71,7 @@ func countKinds(seeds []uint64) tally {
 	return seen
 }
 
-func TestSeedsCoverEverything(t *testing.T) {
+func TestSeedsCoverAllShapesAndOperations(t *testing.T) {
 	var seeds []uint64
 	for seed := range uint64(drawnSeeds) {
 		seeds = append(seeds, 1+seed)

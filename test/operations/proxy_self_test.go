@@ -53,7 +53,7 @@ func TestStalledProxyLosesNothing(t *testing.T) {
 	wantRead(t, to, progressTimeout, "late", nil)
 }
 
-func TestSilentProxyHidesTheEnd(t *testing.T) {
+func TestSilentProxyHidesClose(t *testing.T) {
 	p, from, to := dialThroughProxy(t)
 	p.silence()
 	_, _ = io.WriteString(from, "lost")

@@ -134,7 +134,7 @@ func checkSize(ctx context.Context, b archive.Backend, messages int) error {
 	return err
 }
 
-func TestArchives(t *testing.T) {
+func TestReleasedArchivesWork(t *testing.T) {
 	eachDatabase(t, archives, func(t *testing.T, fixture string, d database) {
 		ctx := t.Context()
 		must(t, checkAnswers(ctx, fixture, d))

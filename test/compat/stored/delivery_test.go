@@ -101,7 +101,7 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) e
 	return nil
 }
 
-func TestDelivery(t *testing.T) {
+func TestReleasedDeliveryDatabasesWork(t *testing.T) {
 	eachDatabase(t, deliveries, func(t *testing.T, fixture string, d database) {
 		// The work must be due even if this machine's clock is behind the one that wrote the fixture.
 		d.exec(t, "UPDATE delivery_work SET available_at = available_at - "+d.dialect("50 * 365 * 86400000", "interval '50 years'"))

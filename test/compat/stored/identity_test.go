@@ -144,7 +144,7 @@ func TestStoredMessageIsAdoptedOnce(t *testing.T) {
 	})
 }
 
-func TestStoredAdoptionHolds(t *testing.T) {
+func TestUpgradeKeepsAdoption(t *testing.T) {
 	eachDatabase(t, []string{"adoptions/delivery-4.db", "adoptions/delivery-8.sql"}, func(t *testing.T, _ string, d database) {
 		requireAnswers(t, d, "adopted", "tea", []string{"event-2", "event-1", ""}, delivery.Accepted, delivery.Duplicate, delivery.Duplicate)
 	})

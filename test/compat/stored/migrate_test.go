@@ -46,7 +46,7 @@ func TestConcurrentMigrations(t *testing.T) {
 
 // A writer of the old schema stays connected during the migration. Its rows, which fill several migration batches,
 // are kept, and its prepared insert fails afterwards.
-func TestOldWriter(t *testing.T) {
+func TestMigrationWithOldWriterConnected(t *testing.T) {
 	eachDatabase(t, oldArchives, func(t *testing.T, _ string, d database) {
 		const added = 1100
 		sample := archivetest.Numbered(0, 0, 300)

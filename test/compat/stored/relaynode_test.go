@@ -11,7 +11,7 @@ import (
 
 // This test upgrades as an operator does: it starts the node on its old identity key and archive,
 // then verifies and backs up the archive.
-func TestRelaynode(t *testing.T) {
+func TestRelaynodeUpgrade(t *testing.T) {
 	if !slow && os.Getenv("MSGPATH_COMPAT_TESTS") == "" {
 		t.Skip("make compat and make check run this: it builds relaynode")
 	}

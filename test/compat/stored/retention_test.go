@@ -20,7 +20,7 @@ func (d database) countedBytes(t *testing.T) int64 {
 }
 
 // An archive that an earlier release filled exactly to its size limit loses no message on upgrade or later restarts.
-func TestFullArchivesStayWhole(t *testing.T) {
+func TestUpgradePrunesNothingFromFullArchive(t *testing.T) {
 	eachDatabase(t, archives, func(t *testing.T, fixture string, d database) {
 		start := func(limit int64) (messages int64) {
 			b, err := d.open(t.Context(), false)
