@@ -18,7 +18,7 @@ import (
 
 const countersPath = "github.com/msgpath/msgpath/counters"
 
-const pinAdvice = "commit the change to counters or LICENSE on main, run make pin, and commit go.mod, go.sum and go.work"
+const pinHint = "commit the change to counters or LICENSE on main, run make pin, and commit go.mod, go.sum and go.work"
 
 // pinnedVersion returns the version of counters that go.mod requires.
 func pinnedVersion(t *testing.T) string {
@@ -66,7 +66,7 @@ func TestPinIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 		if line := countersPath + " " + version + " " + want; !strings.Contains(string(text), line) {
-			t.Errorf("the pin of counters is stale: %s lacks %q\n%s", name, line, pinAdvice)
+			t.Errorf("the pin of counters is stale: %s lacks %q\n%s", name, line, pinHint)
 		}
 	}
 }
@@ -76,9 +76,9 @@ func TestPinIsInHistory(t *testing.T) {
 	skipUnlessCompat(t)
 	commit, err := modules.PseudoVersionRev(pinnedVersion(t))
 	if err != nil {
-		t.Fatalf("%v\n%s", err, pinAdvice)
+		t.Fatalf("%v\n%s", err, pinHint)
 	}
 	if _, err := command.Output(t.Context(), root, nil, "git", "merge-base", "--is-ancestor", commit, "HEAD"); err != nil {
-		t.Errorf("counters is pinned to %s, which is not an ancestor of HEAD: %v\nin a shallow clone, run git fetch --unshallow; otherwise %s", commit, err, pinAdvice)
+		t.Errorf("counters is pinned to %s, which is not an ancestor of HEAD: %v\nin a shallow clone, run git fetch --unshallow; otherwise %s", commit, err, pinHint)
 	}
 }

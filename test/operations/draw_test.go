@@ -198,7 +198,7 @@ func (d *drawer) burstTo(n, messages int) burst {
 	return b
 }
 
-// probes returns a burst to n and a burst from n.
+// probes returns a burst to n and one from n.
 func (d *drawer) probes(n int) []burst { return []burst{d.burstTo(n, 10), d.burst(n, 10)} }
 
 func (d *drawer) faultTime() time.Duration {

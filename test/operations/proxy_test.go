@@ -144,7 +144,6 @@ func (p *proxy) change(do func()) {
 	p.changed.Broadcast()
 }
 
-// setTarget sets the address that new connections go to.
 func (p *proxy) setTarget(target string) { p.change(func() { p.target = target }) }
 
 // stall holds back all bytes and new connections, until each stall has had its resume.

@@ -137,7 +137,6 @@ func (c *cluster) interrupt(s step) error {
 	return nil
 }
 
-// checkSilenceLogged requires that both ends of a link have logged a silent connection.
 func (c *cluster) checkSilenceLogged(l link) error {
 	for _, n := range []int{l.from, l.to} {
 		if !c.journal.has(n, `level=WARN msg="connection is silent`) {

@@ -43,7 +43,7 @@ func await(limit, every time.Duration, check func() error) error {
 const minSyncRounds = 4
 
 // awaitSync is like await, for a check that depends on store sync. A hub syncs with its leaves one after another, which
-// on a busy machine can outlast progressTimeout. So it also waits for minSyncRounds, if that takes longer.
+// on a busy machine can outlast progressTimeout. So awaitSync also allows time for minSyncRounds.
 func (c *cluster) awaitSync(check func() error) error {
 	began := time.Now()
 	before := c.sessionsBegun()

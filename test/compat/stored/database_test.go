@@ -54,7 +54,6 @@ func eachDatabase(t *testing.T, fixtures []string, test func(t *testing.T, fixtu
 	}
 }
 
-// dialect returns the argument that matches d's kind of database.
 func (d database) dialect(forSQLite, forPostgres string) string {
 	if d.isPostgres() {
 		return forPostgres
