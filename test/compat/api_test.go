@@ -99,7 +99,7 @@ func TestAPICheckCanFail(t *testing.T) {
 	if got, want := slices.Sorted(maps.Keys(found)), []string{"a C", "a F", "a S", "a S.M", "b *"}; !slices.Equal(got, want) {
 		t.Errorf("breaks %q, want %q", got, want)
 	}
-	const table = "| `a` | `C`, `F`, `S`, `Kept` | `Added` |\n| `b` | `*` | |\n" // b lacks a replacement
+	const table = "| `a` | `C`, `F`, `S`, `Kept` | `Added` |\n| `b` | `*` | |\n" // b's row lacks a replacement
 	if got, want := compareWithTable(found, table), []string{"a Kept: listed, but compatible", "a S.M: removed", "b *: removed"}; !slices.Equal(got, want) {
 		t.Errorf("problems %q, want %q", got, want)
 	}

@@ -74,7 +74,7 @@ func testGoInstall(t *testing.T, user shell) {
 	offline := user.with("GOPROXY=off")
 	benchmark(t, offline, "building a counting copy from "+module+"@.*"+commit)
 	user.run(t, `"$XDG_CACHE_HOME"/msgpath/counting/*/msgpath --version`, commit+", built with -tags msgpathcounters")
-	user.run(t, `PATH=$GOBIN msgpath bench micro --counts --cold --messages 20`, "running its counting copy", "zerocopy") // cached, so without Go
+	user.run(t, `PATH=$GOBIN msgpath bench micro --counts --cold --messages 20`, "running its counting copy", "zerocopy") // the cached copy needs no Go
 	offline.run(t, "msgpath crashlab prove --json proof.json", `^SQLite .* 768 `)
 	match(t, read(t, user.dir, "proof.json"), commit)
 

@@ -61,7 +61,7 @@ func TestCheckGossip(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		messages       int
-		own, near, far reception
+		own, near, far reception // at 0, 1 and 2 hops from the publisher
 		want           string
 	}{
 		{name: "all arrived", messages: short},
@@ -104,15 +104,17 @@ func TestCheckRun(t *testing.T) {
 		{"fetched another topic", runCounts{sync: p2p.Stats{Refused: 7}}, "fetched 7 messages"},
 		{"accused a peer", runCounts{sync: faulted}, "accused honest peers"},
 	} {
-		wantProblem(t, tt.name, checkRun(0, tt.counts), tt.want)
+		wantProblem(t, tt.name, checkRunCounts(0, tt.counts), tt.want)
 	}
 }
 
 func TestCheckOverload(t *testing.T) {
 	b := burst{from: 1, messages: 400}
-	wantProblem(t, "near the limit", checkOverload(b, overloadResult{sentLast: 50}), "")
-	wantProblem(t, "collapsed", checkOverload(b, overloadResult{sentLast: 3}), "n1 accepted only 3 of the last 100")
-	wantProblem(t, "another error", checkOverload(b, overloadResult{sentLast: 50, err: relay.ErrNoPeers}), "n1 cannot publish")
+	wantProblem(t, "near the limit", checkOverload(b, overloadResult{sentLastQuarter: 50}), "")
+	wantProblem(t, "collapsed", checkOverload(b, overloadResult{sentLastQuarter: 3}),
+		"n1 accepted only 3 of the last 100")
+	wantProblem(t, "another error", checkOverload(b, overloadResult{sentLastQuarter: 50, err: relay.ErrNoPeers}),
+		"n1 cannot publish")
 }
 
 func TestCheckEvidence(t *testing.T) {

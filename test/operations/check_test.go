@@ -30,7 +30,7 @@ func problemf(node int, format string, args ...any) error {
 func (p problem) Error() string { return fmt.Sprintf("n%d %s", p.node, p.text) }
 
 // checkArchives requires that each archive holds exactly the acknowledged messages of its node's
-// topics that are in survived (see cluster.survived). It returns the number of correct rows.
+// topics that are in survived: seen in some archive since the last restore. It returns the number of correct rows.
 func checkArchives(p plan, acknowledged map[message.Hash]origin, survived hashes, archives []hashes) (compared int, err error) {
 	var errs []error
 	for n, held := range archives {
@@ -93,7 +93,7 @@ const queueLength = relay.DefaultSubscription
 
 // checkGossip requires that a burst has reached every subscriber, with two exceptions. A forwarding node cannot make
 // the publisher wait, so nodes beyond it may miss messages of a burst longer than queueLength. A node with shortWindow
-// discards a copy that has waited a second to be sent. In both cases no more may be missing than the nodes counted.
+// discards a copy that has waited a second to be sent. In both cases the nodes' drop counters must cover the loss.
 func checkGossip(b burst, receptions []reception) error {
 	counted, expired := 0, 0
 	byPublisher := 0 // these drops excuse no loss, because Publish should have waited instead
@@ -123,8 +123,9 @@ func checkGossip(b burst, receptions []reception) error {
 	return errors.Join(errs...)
 }
 
-// checkAccounts checks the equation in "Accounting for drops" of package relay. It holds while no message is in flight.
-func checkAccounts(node int, topics []relay.Stats) error {
+// checkAccounting checks the equation in "Accounting for drops" of package relay.
+// It holds while no message is in flight.
+func checkAccounting(node int, topics []relay.Stats) error {
 	for _, s := range topics {
 		in, out := s.Received-s.Duplicates+s.Published+s.Recovered, s.Delivered+s.Known+s.Rejected()+s.Dropped()
 		if in != out {
@@ -139,13 +140,13 @@ type runCounts struct {
 	relay    []relay.Stats
 	archive  archive.Stats
 	sync     p2p.Stats
-	repeated int // witness.repeated
-	late     int // witness.late
+	repeated int // second deliveries to the application
+	late     int // messages older than ArchiveWindow on arrival
 }
 
-// checkRun checks the counts of a node that has stopped. They reveal faults that store sync would hide.
-func checkRun(node int, c runCounts) error {
-	errs := []error{checkAccounts(node, c.relay)}
+// checkRunCounts checks the counts of a node that has stopped. They reveal faults that store sync would hide.
+func checkRunCounts(node int, c runCounts) error {
+	errs := []error{checkAccounting(node, c.relay)}
 	if c.repeated > 0 {
 		errs = append(errs, problemf(node, "gave its application %d messages a second time", c.repeated))
 	}

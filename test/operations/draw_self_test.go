@@ -6,25 +6,25 @@ import (
 	"testing"
 )
 
-const drawnSeeds = 200
+const seedCount = 200
 
 func TestSeedDecidesPlan(t *testing.T) {
 	seen := map[string]bool{}
-	for seed := range uint64(drawnSeeds) {
+	for seed := range uint64(seedCount) {
 		p := draw(seed)
 		if again := draw(seed); !reflect.DeepEqual(p, again) {
 			t.Fatalf("seed %d gave\n%v\nand\n%v", seed, p, again)
 		}
 		seen[p.String()] = true
 	}
-	if len(seen) != drawnSeeds {
-		t.Errorf("%d seeds gave %d plans", drawnSeeds, len(seen))
+	if len(seen) != seedCount {
+		t.Errorf("%d seeds gave %d plans", seedCount, len(seen))
 	}
 }
 
 // The checks are only sound for plans with these properties.
 func TestPlansCanConverge(t *testing.T) {
-	for seed := range uint64(10 * drawnSeeds) {
+	for seed := range uint64(10 * seedCount) {
 		p := draw(seed)
 		require := func(holds bool, what string) {
 			if !holds {
@@ -73,13 +73,13 @@ func countKinds(seeds []uint64) tally {
 
 func TestSeedsCoverAllShapesAndOperations(t *testing.T) {
 	var seeds []uint64
-	for seed := range uint64(drawnSeeds) {
+	for seed := range uint64(seedCount) {
 		seeds = append(seeds, 1+seed)
 	}
 	seen := countKinds(seeds)
 	for _, kind := range append([]operation{"line", "star", "mesh", "full star"}, operations...) {
 		if n := seen[string(kind)]; n < 5 {
-			t.Errorf("%d seeds have %q %d times, want 5 or more", drawnSeeds, kind, n)
+			t.Errorf("%d seeds have %q %d times, want 5 or more", seedCount, kind, n)
 		}
 	}
 }

@@ -12,15 +12,15 @@ const (
 	minNodes, maxNodes = 3, 12
 
 	defaultWindow = 20 * time.Second // relaynode's default ArchiveWindow
-	shortWindow   = 2 * time.Second  // so that a short outage outlasts it
+	shortWindow   = 2 * time.Second  // an ArchiveWindow that a short outage outlasts
 	outageTime    = shortWindow + time.Second
 
 	// maxFloodSubscribers limits CPU time: a topic with more subscribers gets no flood (opFlood).
 	maxFloodSubscribers = 3
 )
 
-// drawer makes a plan from random numbers.
-type drawer struct {
+// A planGenerator draws a random plan.
+type planGenerator struct {
 	*rand.Rand
 	plan
 }
@@ -28,7 +28,7 @@ type drawer struct {
 // draw returns the plan of a seed. The subscribers of each topic are connected among themselves,
 // and one end of each link begins sync sessions, so that all of a topic's archives can converge.
 func draw(seed uint64) plan {
-	d := &drawer{Rand: rand.New(rand.NewPCG(seed, 0)), plan: plan{seed: seed}}
+	d := &planGenerator{Rand: rand.New(rand.NewPCG(seed, 0)), plan: plan{seed: seed}}
 	d.drawLinks()
 	d.drawTopics()
 	d.drawArchives()
@@ -38,13 +38,13 @@ func draw(seed uint64) plan {
 	return d.plan
 }
 
-func pick[T any](d *drawer, from []T) T { return from[d.IntN(len(from))] }
+func pick[T any](d *planGenerator, from []T) T { return from[d.IntN(len(from))] }
 
-func (d *drawer) between(least, most int) int { return least + d.IntN(most-least+1) }
+func (d *planGenerator) between(least, most int) int { return least + d.IntN(most-least+1) }
 
-func (d *drawer) oneIn(n int) bool { return d.IntN(n) == 0 }
+func (d *planGenerator) oneIn(n int) bool { return d.IntN(n) == 0 }
 
-func (d *drawer) drawLinks() {
+func (d *planGenerator) drawLinks() {
 	d.shape = pick(d, []string{"line", "star", "mesh"})
 	size := min(d.between(minNodes, maxNodes), d.between(minNodes, maxNodes+3)) // small ones are cheaper
 	if d.shape == "star" && d.oneIn(4) {
@@ -76,7 +76,7 @@ func (d *drawer) drawLinks() {
 
 // drawSlowLinks makes about half of the links slow, in two plans of three. Even the slowest link carries
 // a flood before the queued copies expire.
-func (d *drawer) drawSlowLinks() {
+func (d *planGenerator) drawSlowLinks() {
 	if d.oneIn(3) {
 		return
 	}
@@ -90,7 +90,7 @@ func (d *drawer) drawSlowLinks() {
 
 // drawOverload adds an overload to half of the plans that tolerate a low PeerRate. At that rate a flood would take
 // too long, and a burst would arrive too late for shortWindow.
-func (d *drawer) drawOverload() {
+func (d *planGenerator) drawOverload() {
 	floods := slices.ContainsFunc(d.steps, func(s step) bool { return s.op == opFlood })
 	hasShortWindow := slices.ContainsFunc(d.nodes, func(n nodePlan) bool { return n.window == shortWindow })
 	if floods || hasShortWindow || d.oneIn(2) {
@@ -104,7 +104,7 @@ func (d *drawer) drawOverload() {
 }
 
 // region returns size connected nodes, grown from the two ends of a random link.
-func (d *drawer) region(size int) []int {
+func (d *planGenerator) region(size int) []int {
 	first := pick(d, d.links)
 	nodes := []int{first.from, first.to}
 	for len(nodes) < size {
@@ -116,7 +116,7 @@ func (d *drawer) region(size int) []int {
 }
 
 // drawTopics gives topic 0 to most nodes or all, topic 1 to few, and topic 2 to any number.
-func (d *drawer) drawTopics() {
+func (d *planGenerator) drawTopics() {
 	all := len(d.nodes)
 	sizes := []int{pick(d, []int{all, all, all/2 + 1}), d.between(2, maxFloodSubscribers), d.between(2, all)}
 	d.topics = d.between(2, len(sizes))
@@ -133,7 +133,7 @@ func (d *drawer) drawTopics() {
 	}
 }
 
-func (d *drawer) drawArchives() {
+func (d *planGenerator) drawArchives() {
 	for _, n := range d.Perm(len(d.nodes)) {
 		d.nodes[n].window = defaultWindow
 		d.nodes[n].answersOnly = d.oneIn(2) &&
@@ -145,7 +145,7 @@ func (d *drawer) drawArchives() {
 	d.nodes[d.IntN(len(d.nodes))].postgres = d.oneIn(8)
 }
 
-func (d *drawer) drawSchedule() {
+func (d *planGenerator) drawSchedule() {
 	faults := []func(){d.addRestart, d.addComeback, d.addSilence, d.addPartition, d.addOutage, d.addRestore}
 	d.add(step{op: opBurst, node: noNode, during: []burst{d.burst(d.anyNode(), d.between(50, 200))}})
 	count := d.between(3, 4)
@@ -168,12 +168,12 @@ func (d *drawer) drawSchedule() {
 	}
 }
 
-func (d *drawer) add(s step) { d.steps = append(d.steps, s) }
+func (d *planGenerator) add(s step) { d.steps = append(d.steps, s) }
 
-func (d *drawer) anyNode() int { return d.IntN(len(d.nodes)) }
+func (d *planGenerator) anyNode() int { return d.IntN(len(d.nodes)) }
 
 // nodeWhere returns a random node that matches, or noNode.
-func (d *drawer) nodeWhere(matches func(n int) bool) int {
+func (d *planGenerator) nodeWhere(matches func(n int) bool) int {
 	for _, n := range d.Perm(len(d.nodes)) {
 		if matches(n) {
 			return n
@@ -182,8 +182,8 @@ func (d *drawer) nodeWhere(matches func(n int) bool) int {
 	return noNode
 }
 
-// burst returns a random burst. Only a short one may have payloads so large that SQLite stores them outside its rows.
-func (d *drawer) burst(from, messages int) burst {
+// burst returns a random burst. One of up to 50 messages may have payloads that SQLite stores outside its rows.
+func (d *planGenerator) burst(from, messages int) burst {
 	b := burst{from: from, topic: pick(d, d.nodes[from].topics), messages: messages, size: pick(d, []int{20, 100, 1500})}
 	if messages <= 50 && d.oneIn(4) {
 		b.size = 5000
@@ -192,20 +192,20 @@ func (d *drawer) burst(from, messages int) burst {
 }
 
 // burstTo returns a burst from another node on a topic of n.
-func (d *drawer) burstTo(n, messages int) burst {
+func (d *planGenerator) burstTo(n, messages int) burst {
 	b := d.burst(n, messages)
 	b.from = d.nodeWhere(func(other int) bool { return other != n && d.subscribes(other, b.topic) })
 	return b
 }
 
 // probes returns a burst to n and one from n.
-func (d *drawer) probes(n int) []burst { return []burst{d.burstTo(n, 10), d.burst(n, 10)} }
+func (d *planGenerator) probes(n int) []burst { return []burst{d.burstTo(n, 10), d.burst(n, 10)} }
 
-func (d *drawer) faultTime() time.Duration {
+func (d *planGenerator) faultTime() time.Duration {
 	return time.Duration(d.between(2, 20)) * 100 * time.Millisecond
 }
 
-func (d *drawer) addFlood() {
+func (d *planGenerator) addFlood() {
 	for topic := range d.topics {
 		if nodes := d.subscribers(topic); len(nodes) <= maxFloodSubscribers {
 			b := burst{from: pick(d, nodes), topic: topic, messages: d.between(3000, 4000), size: 500}
@@ -216,41 +216,44 @@ func (d *drawer) addFlood() {
 }
 
 // addDowntime adds an operation that stops a node and starts it again.
-func (d *drawer) addDowntime(op operation, n int) {
-	d.add(step{op: op, node: n, lasts: d.faultTime(), during: []burst{d.burstTo(n, d.between(20, 80))}, probes: d.probes(n)})
+func (d *planGenerator) addDowntime(op operation, n int) {
+	d.add(step{
+		op: op, node: n, duration: d.faultTime(),
+		during: []burst{d.burstTo(n, d.between(20, 80))}, probes: d.probes(n),
+	})
 }
 
-func (d *drawer) addRestart() { d.addDowntime(opRestart, d.anyNode()) }
+func (d *planGenerator) addRestart() { d.addDowntime(opRestart, d.anyNode()) }
 
 // addComeback adds a restart whose disconnects the peers do not see. It picks a node that dials, because only such a
 // node reconnects before its old connections end.
-func (d *drawer) addComeback() {
+func (d *planGenerator) addComeback() {
 	d.addDowntime(pick(d, []operation{opComeback, opComeback, opComeback, opComebackTimeout}), pick(d, d.links).from)
 }
 
-func (d *drawer) addSilence() {
+func (d *planGenerator) addSilence() {
 	l := pick(d, d.links)
 	op := pick(d, []operation{opStall, opStall, opSilence, opSilence, opTimeout})
 	d.addLinkFault(op, []link{l}, l)
 }
 
-func (d *drawer) addPartition() {
+func (d *planGenerator) addPartition() {
 	side := d.region(d.between(2, len(d.nodes)-1))
 	cut := d.linksWhere(func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
 	d.addLinkFault(opPartition, cut, pick(d, cut))
 }
 
 // addLinkFault adds a fault on links. Both ends of l publish during and after it.
-func (d *drawer) addLinkFault(op operation, links []link, l link) {
+func (d *planGenerator) addLinkFault(op operation, links []link, l link) {
 	d.add(step{
-		op: op, node: noNode, links: links, lasts: d.faultTime(),
+		op: op, node: noNode, links: links, duration: d.faultTime(),
 		during: []burst{d.burst(l.from, d.between(20, 80)), d.burst(l.to, d.between(20, 80))},
 		probes: []burst{d.burst(l.from, 10), d.burst(l.to, 10)},
 	})
 }
 
-// addOutage adds a database outage. Its burst is longer than the archive's queue, so some messages wait to enter it.
-func (d *drawer) addOutage() {
+// addOutage adds a database outage. Its burst overfills the archive's queue, so some messages must wait for room.
+func (d *planGenerator) addOutage() {
 	n, op := d.nodeWhere(func(n int) bool { return d.nodes[n].postgres }), opPostgres
 	if n == noNode {
 		n, op = d.anyNode(), pick(d, []operation{opBlock, opBlock, opFail})
@@ -258,12 +261,15 @@ func (d *drawer) addOutage() {
 	if !d.oneIn(4) {
 		d.nodes[n].window = shortWindow
 	}
-	d.add(step{op: op, node: n, lasts: outageTime, during: []burst{d.burstTo(n, d.between(300, 350))}, probes: d.probes(n)})
+	d.add(step{
+		op: op, node: n, duration: outageTime,
+		during: []burst{d.burstTo(n, d.between(300, 350))}, probes: d.probes(n),
+	})
 }
 
 // addRestore adds a restore or a wipe. It prefers an answersOnly node, whose peers must detect the loss themselves.
 // It usually lets the archives converge first, so that the peers believe that the node lacks nothing.
-func (d *drawer) addRestore() {
+func (d *planGenerator) addRestore() {
 	n := d.nodeWhere(func(n int) bool { return d.nodes[n].answersOnly && !d.nodes[n].postgres })
 	if n == noNode || d.oneIn(3) {
 		n = d.nodeWhere(func(n int) bool { return !d.nodes[n].postgres })

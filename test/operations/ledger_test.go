@@ -23,7 +23,7 @@ type origin struct {
 
 // A ledger creates messages, and records the acknowledged ones: those whose Publish succeeded, and old messages.
 type ledger struct {
-	made atomic.Int64
+	created atomic.Int64
 
 	mu           sync.Mutex
 	acknowledged map[message.Hash]origin
@@ -31,7 +31,7 @@ type ledger struct {
 
 // message returns a message that differs from all others.
 func (l *ledger) message(size int, at time.Time) *pb.WakuMessage {
-	payload := fmt.Appendf(nil, "%*d", size, l.made.Add(1))
+	payload := fmt.Appendf(nil, "%*d", size, l.created.Add(1))
 	return &pb.WakuMessage{Payload: payload, ContentTopic: "/operations/1/test/proto", Timestamp: new(at.UnixNano())}
 }
 

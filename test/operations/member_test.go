@@ -28,7 +28,7 @@ type member struct {
 	// Each start replaces these fields.
 	node    *node.Node
 	witness *witness
-	ended   chan error // nil while the node is down
+	runErr  chan error // nil while the node is down
 }
 
 // A backup is a copy of an archive, and what the archive held when the copy began.
@@ -48,37 +48,37 @@ func (m *member) start() (address string, err error) {
 	if err != nil {
 		return "", err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(context.Background()) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- n.Run(context.Background()) }()
 	select {
 	case <-n.Ready():
-	case err := <-ended:
+	case err := <-runErr:
 		return "", problemf(m.index, "did not start: %v", err)
 	}
 	m.node = n
 	m.witness = w
-	m.ended = ended
+	m.runErr = runErr
 	port, err := n.AddrInfo().Addrs[0].ValueForProtocol(multiaddr.P_TCP)
 	return net.JoinHostPort("127.0.0.1", port), err
 }
 
 // stop ends the node's run, and checks its counts, which are final then.
 func (m *member) stop() error {
-	if m.ended == nil {
+	if m.runErr == nil {
 		return nil
 	}
-	ended := m.ended
-	m.ended = nil
+	runErr := m.runErr
+	m.runErr = nil
 	go m.node.Close()
 	select {
-	case err := <-ended:
+	case err := <-runErr:
 		if err != nil {
 			return problemf(m.index, "ended with an error: %v", err)
 		}
 	case <-time.After(progressTimeout):
 		return problemf(m.index, "did not stop in %v", progressTimeout)
 	}
-	return checkRun(m.index, m.counts())
+	return checkRunCounts(m.index, m.counts())
 }
 
 func (m *member) counts() runCounts {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// overloadRate is the PeerRate of all nodes in a plan with an overload. The default would take the whole CPU.
+	// overloadRate is the PeerRate of all nodes in a plan with an overload. Exceeding the default needs the whole CPU.
 	overloadRate = 100
 
 	// Publish lets a short burst exceed PeerRate. The first half of overloadTime uses up that allowance.
@@ -23,10 +23,10 @@ const (
 
 // An overloadResult is the outcome of the calls of an overload.
 type overloadResult struct {
-	sent     []message.Hash
-	sentLast int   // successful calls in the last quarter
-	refused  int   // calls that ended with ErrBusy or at their deadline
-	err      error // any other error of a call
+	sent            []message.Hash
+	sentLastQuarter int
+	refused         int   // calls that ended with ErrBusy or at their deadline
+	err             error // any other error of a call
 }
 
 // offer publishes a burst at twice PeerRate, as a server does for its requests: each call has its own goroutine
@@ -48,7 +48,7 @@ func (c *cluster) offer(b burst) (result overloadResult) {
 				c.ledger.acknowledge(hash, o)
 				result.sent = append(result.sent, hash)
 				if i >= b.messages*3/4 {
-					result.sentLast++
+					result.sentLastQuarter++
 				}
 			case errors.Is(err, relay.ErrBusy), errors.Is(err, context.DeadlineExceeded):
 				result.refused++
@@ -68,8 +68,8 @@ func checkOverload(b burst, r overloadResult) error {
 	if r.err != nil {
 		return problemf(b.from, "cannot publish: %v", r.err)
 	}
-	if last := b.messages / 4; r.sentLast < last/4 {
-		return problemf(b.from, "accepted only %d of the last %d calls at twice its peer rate", r.sentLast, last)
+	if last := b.messages / 4; r.sentLastQuarter < last/4 {
+		return problemf(b.from, "accepted only %d of the last %d calls at twice its peer rate", r.sentLastQuarter, last)
 	}
 	return nil
 }

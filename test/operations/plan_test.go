@@ -37,7 +37,8 @@ func (l link) String() string { return fmt.Sprintf("n%d>n%d", l.from, l.to) }
 
 func (l link) touches(n int) bool { return l.from == n || l.to == n }
 
-// An operation is the kind of a step.
+// An operation is the kind of a step. opSettle waits until the archives have converged. A comeback is a restart
+// in which the peers do not see the old connections close.
 type operation string
 
 const (
@@ -68,12 +69,12 @@ var operations = []operation{
 
 // A step is one operation. It is over, and its fault healed, before the next one begins.
 type step struct {
-	op     operation
-	node   int           // the affected node, or noNode
-	links  []link        // the affected links
-	lasts  time.Duration // minimum duration of the fault
-	during []burst       // published during the operation
-	probes []burst       // published after the operation, to check gossip
+	op       operation
+	node     int           // the affected node, or noNode
+	links    []link        // the affected links
+	duration time.Duration // the fault lasts at least this long
+	during   []burst       // published during the operation
+	probes   []burst       // published after the operation, to check gossip
 
 	unshared burst // for opWipe: published by the node after its connections have died
 }
@@ -97,8 +98,8 @@ func (s step) String() string {
 	if s.links != nil {
 		text += fmt.Sprintf(": %v", s.links)
 	}
-	if s.lasts > 0 {
-		text += fmt.Sprintf(" for %v", s.lasts)
+	if s.duration > 0 {
+		text += fmt.Sprintf(" for %v", s.duration)
 	}
 	if s.unshared.messages > 0 {
 		text += fmt.Sprintf("; first, unheard, %v", s.unshared)

@@ -30,7 +30,7 @@ func hideListeners() {
 type proxy struct {
 	listener    net.Listener
 	forth, back *slowlink.Line
-	work        sync.WaitGroup
+	goroutines  sync.WaitGroup
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -54,13 +54,13 @@ func newProxy(link slowlink.Link) (*proxy, error) {
 	}
 	p := &proxy{listener: l, forth: slowlink.NewLine(link), back: slowlink.NewLine(link)}
 	p.changed.L = &p.mu
-	p.work.Go(func() {
+	p.goroutines.Go(func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			p.work.Go(func() { p.connect(conn) })
+			p.goroutines.Go(func() { p.connect(conn) })
 		}
 	})
 	return p, nil
@@ -68,7 +68,8 @@ func newProxy(link slowlink.Link) (*proxy, error) {
 
 func (p *proxy) port() int { return p.listener.Addr().(*net.TCPAddr).Port }
 
-// connect connects from to the target. It waits while the target is unreachable, as TCP does when packets are lost.
+// connect pairs from with a new connection to p.target.
+// It waits while the target is unreachable, as TCP does when packets are lost.
 func (p *proxy) connect(from net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,13 +88,13 @@ func (p *proxy) connect(from net.Conn) {
 	if p.forth.Link() != (slowlink.Link{}) {
 		near, far := net.Pipe()
 		target := to
-		p.work.Go(func() { slowlink.Splice(far, target, p.forth, p.back) })
+		p.goroutines.Go(func() { slowlink.Splice(far, target, p.forth, p.back) })
 		to = near
 	}
 	c := &proxyConn{ends: [2]net.Conn{from, to}, open: 2}
 	p.conns = append(p.conns, c)
-	p.work.Go(func() { p.forward(c, from, to) })
-	p.work.Go(func() { p.forward(c, to, from) })
+	p.goroutines.Go(func() { p.forward(c, from, to) })
+	p.goroutines.Go(func() { p.forward(c, to, from) })
 }
 
 func (p *proxy) forward(c *proxyConn, from, to net.Conn) {
@@ -189,5 +190,5 @@ func (p *proxy) close() {
 	p.change(func() { p.closed = true })
 	p.silence()
 	p.reset()
-	p.work.Wait()
+	p.goroutines.Wait()
 }

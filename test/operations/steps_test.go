@@ -54,7 +54,7 @@ func (c *cluster) runStep(ctx context.Context, s step) error {
 	case opSettle:
 		return c.settle(s)
 	case opStall, opSilence, opTimeout, opPartition, opSplitRestart:
-		return c.interrupt(s)
+		return c.interruptLinks(s)
 	case opRestart:
 		return c.whilePublishing(s, func() error { return c.restart(s) })
 	case opComeback, opComebackTimeout:
@@ -69,8 +69,8 @@ func (c *cluster) runStep(ctx context.Context, s step) error {
 	return fmt.Errorf("unknown operation %q", s.op)
 }
 
-// observe reads all archives, and adds their messages to c.survived.
-func (c *cluster) observe() ([]hashes, error) {
+// readArchives reads all archives, and adds their messages to c.survived.
+func (c *cluster) readArchives() ([]hashes, error) {
 	archives := make([]hashes, len(c.members))
 	for i, m := range c.members {
 		var err error
@@ -88,7 +88,7 @@ func (c *cluster) settle(s step) error {
 		return err
 	}
 	return c.awaitSync(func() error {
-		archives, err := c.observe()
+		archives, err := c.readArchives()
 		if err != nil {
 			return err
 		}
@@ -98,9 +98,9 @@ func (c *cluster) settle(s step) error {
 	})
 }
 
-// interrupt stalls, silences or cuts s.links. Meanwhile gossip must work on the other links.
-func (c *cluster) interrupt(s step) error {
-	over := time.After(s.lasts)
+// interruptLinks stalls, silences or cuts s.links. Meanwhile gossip must work on the other links.
+func (c *cluster) interruptLinks(s step) error {
+	faultEnds := time.After(s.duration)
 	c.eachProxy(s.links, (*proxy).stall)
 	resume := sync.OnceFunc(func() { c.eachProxy(s.links, (*proxy).resume) })
 	defer resume()
@@ -121,7 +121,7 @@ func (c *cluster) interrupt(s step) error {
 	if err := c.probe(s.during, c.linksExcept(s.links)); err != nil {
 		return err
 	}
-	<-over
+	<-faultEnds
 	if s.op == opSilence {
 		c.eachProxy(s.links, (*proxy).reset)
 	}
@@ -156,7 +156,7 @@ func (c *cluster) stopAndStart(s step, kept hashes, meanwhile func() error) erro
 	if err := meanwhile(); err != nil {
 		return err
 	}
-	time.Sleep(s.lasts)
+	time.Sleep(s.duration)
 	links := c.linksOf(s.node)
 	c.eachProxy(links, (*proxy).stall)
 	defer c.eachProxy(links, (*proxy).resume)
@@ -178,8 +178,8 @@ func (c *cluster) restart(s step) error {
 	return c.stopAndStart(s, held, func() error { return nil })
 }
 
-// comeBack silences a node's connections and restarts the node. It then checks gossip, without the links on which
-// the node is dialed, while the peers still hold the dead connections.
+// comeBack silences a node's connections and restarts the node. While the peers still hold the dead connections,
+// it checks gossip on all links except those on which a peer dials the node.
 func (c *cluster) comeBack(s step) error {
 	links := c.linksOf(s.node)
 	err := c.whilePublishing(s, func() error {
@@ -208,11 +208,11 @@ func (c *cluster) loseDatabase(ctx context.Context, s step) error {
 		}
 		end = func() error { return c.server.Start(ctx) }
 	} else {
-		over := c.members[s.node].outage.begin(s.op == opFail)
-		end = func() error { over(); return nil }
+		endOutage := c.members[s.node].outage.begin(s.op == opFail)
+		end = func() error { endOutage(); return nil }
 	}
 	ended := make(chan error, 1)
-	time.AfterFunc(s.lasts, func() { ended <- end() })
+	time.AfterFunc(s.duration, func() { ended <- end() })
 	f := c.publishTracked(s.during[0], c.links)
 	if err := <-ended; err != nil {
 		return err
@@ -243,7 +243,7 @@ func (c *cluster) restore(ctx context.Context, s step) error {
 		return err
 	}
 	clear(c.survived)
-	_, err = c.observe()
+	_, err = c.readArchives()
 	return err
 }
 

@@ -46,7 +46,7 @@ func (c *cluster) whilePublishing(s step, do func() error) error {
 	published := make(chan error, len(s.during))
 	for _, b := range s.during {
 		go func() {
-			_, err := c.publish(b, s.lasts+500*time.Millisecond)
+			_, err := c.publish(b, s.duration+500*time.Millisecond)
 			if err != nil {
 				err = problemf(b.from, "cannot publish: %v", err)
 			}
@@ -77,7 +77,7 @@ func (c *cluster) trackBurst(b burst, links []link) trackedBurst {
 	return f
 }
 
-// publishTracked publishes a burst that must reach all subscribers that the links connect.
+// publishTracked publishes b, which must reach every subscriber that is reachable over links.
 func (c *cluster) publishTracked(b burst, links []link) trackedBurst {
 	f := c.trackBurst(b, links)
 	var err error

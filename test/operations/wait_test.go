@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// progressTimeout is how long a wait continues while nothing changes.
+	// progressTimeout is how long a wait may see no progress before it fails.
 	progressTimeout = 30 * time.Second
 	// redialTimeout is a node's longest backoff between two dials, plus time for the dials.
 	redialTimeout = 45 * time.Second
@@ -16,16 +16,16 @@ const (
 	// hangUpTimeout is the 25 s in which a node closes a silent connection, with room for a busy machine. The
 	// transport alone would take 40 s.
 	hangUpTimeout = 35 * time.Second
-	// topicsTimeout is how long connected nodes may take to learn each other's topics. It must
-	// expire before they detect a dead connection between them, which would hide that they were still using it.
+	// topicsTimeout is how long connected nodes may take to learn each other's topics. It must expire before
+	// they close a dead connection between them, or a node that still sends on that connection would pass.
 	topicsTimeout = 10 * time.Second
 )
 
 // await polls until check returns nil. It gives up when the error has stayed the same for limit,
 // so that slow progress on a busy machine is no failure, and after ten times as long in any case.
-func await(limit, every time.Duration, check func() error) error {
+func await(limit, interval time.Duration, check func() error) error {
 	began := time.Now()
-	for last, since := "", began; ; time.Sleep(every) {
+	for last, since := "", began; ; time.Sleep(interval) {
 		err := check()
 		switch {
 		case err == nil, time.Since(began) > 10*limit:
@@ -152,7 +152,8 @@ func (c *cluster) awaitHangUp(links []link) error {
 // awaitIdle waits until each node has had a moment with no message in flight.
 func (c *cluster) awaitIdle() error {
 	for _, m := range c.members {
-		if err := await(progressTimeout, pollInterval, func() error { return checkAccounts(m.index, m.node.Relay().Stats()) }); err != nil {
+		if err := await(progressTimeout, pollInterval,
+			func() error { return checkAccounting(m.index, m.node.Relay().Stats()) }); err != nil {
 			return err
 		}
 	}

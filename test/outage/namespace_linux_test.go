@@ -20,7 +20,7 @@ var errNoNetwork error
 func TestMain(m *testing.M) {
 	switch {
 	case os.Getenv(relaynodeEnv) != "":
-		errNoNetwork = openNetwork()
+		errNoNetwork = setUpNetwork()
 	case testutil.SlowEnabled():
 		status, err := runInNamespace()
 		if err == nil {

@@ -219,8 +219,8 @@ func (n *node) offer(messages, size int, interval time.Duration) (accepted []uin
 	return accepted
 }
 
-// countOnce returns how many of the messages the node has received exactly once.
-func (n *node) countOnce(numbers []uint64) (count int) {
+// countReceivedOnce returns how many of the messages the node has received exactly once.
+func (n *node) countReceivedOnce(numbers []uint64) (count int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, number := range numbers {
@@ -231,10 +231,11 @@ func (n *node) countOnce(numbers []uint64) (count int) {
 	return count
 }
 
-// requireAll requires that the node receives each of the messages once.
-func (n *node) requireAll(name string, numbers []uint64) {
+// requireReceived requires that the node receives each of the messages once.
+func (n *node) requireReceived(name string, numbers []uint64) {
 	n.t.Helper()
-	if !within(20*time.Second, func() bool { return n.countOnce(numbers) == len(numbers) }) {
-		n.t.Errorf("%s: %d of %d accepted messages arrived once; log:\n%s", name, n.countOnce(numbers), len(numbers), n.log())
+	if !within(20*time.Second, func() bool { return n.countReceivedOnce(numbers) == len(numbers) }) {
+		n.t.Errorf("%s: %d of %d accepted messages arrived once; log:\n%s",
+			name, n.countReceivedOnce(numbers), len(numbers), n.log())
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A hub publishes while each of its leaves is cut off or suspended for a while. The faults begin a second apart, and
-// so at different times between two pings.
+// A hub publishes while each of its leaves is cut off or suspended for a while. The faults begin a second apart, so
+// that they fall at different points of the nodes' ping interval.
 func TestShortOutages(t *testing.T) {
 	needNetwork(t)
 	faults := []struct {
@@ -54,12 +54,12 @@ func TestShortOutages(t *testing.T) {
 		t.Errorf("the hub accepted %d of %d messages", len(accepted), messages)
 	}
 	for i, leaf := range leaves {
-		leaf.requireAll(fmt.Sprintf("leaf %d", i), accepted)
+		leaf.requireReceived(fmt.Sprintf("leaf %d", i), accepted)
 	}
 }
 
-// A client offers three times what the link to the only subscriber carries. No message that gets a 200 is too old
-// for that subscriber's archive.
+// A REST client publishes at three times the bandwidth of the link to the only subscriber. Every message that gets
+// a 200 must arrive before it is too old for that subscriber's archive.
 func TestOverloadByREST(t *testing.T) {
 	needNetwork(t)
 	publisher := start(t)
@@ -71,7 +71,7 @@ func TestOverloadByREST(t *testing.T) {
 	if len(accepted) < messages/4 || len(accepted) == messages {
 		t.Error("want about as many as the link carries, which is a third")
 	}
-	subscriber.requireAll("the subscriber", accepted)
+	subscriber.requireReceived("the subscriber", accepted)
 }
 
 // Three nodes in a line are suspended just after the middle one has received messages. The last one was connected
@@ -85,10 +85,10 @@ func TestSuspensionBeforeGraft(t *testing.T) {
 		last := start(t, middle.peerFlag())
 		middle.await("the connection", func() bool { return bytes.Contains(middle.get("/admin/v1/peers"), []byte(last.id)) })
 		accepted := publisher.offer(5, 100, 0)
-		middle.await("the messages", func() bool { return middle.countOnce(accepted) == 5 })
-		if middle.meshPeers() == 1 && last.countOnce(accepted) == 0 {
+		middle.await("the messages", func() bool { return middle.countReceivedOnce(accepted) == 5 })
+		if middle.meshPeers() == 1 && last.countReceivedOnce(accepted) == 0 {
 			suspend(6*time.Second, middle, last, publisher)
-			last.requireAll("the last node", accepted)
+			last.requireReceived("the last node", accepted)
 			return
 		}
 		must(t, last.process.Kill()) // a heartbeat grafted the node too early; try again

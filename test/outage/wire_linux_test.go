@@ -20,7 +20,7 @@ var (
 	wireCount atomic.Int32
 )
 
-func openNetwork() error {
+func setUpNetwork() error {
 	const name = "wires"
 	device, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {

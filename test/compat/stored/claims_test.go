@@ -11,6 +11,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
+// join opens d and calls Join, as a node does when it starts.
 func (d database) join(t *testing.T, hash message.Algorithm) error {
 	b, err := postgres.Open(t.Context(), string(d))
 	if err != nil {

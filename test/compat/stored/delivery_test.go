@@ -17,35 +17,35 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-var deliveries = []string{
+var deliveryFixtures = []string{
 	"a993f02/delivery-1.db", "a993f02/delivery-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql",
 	"deploys/delivery-4.db", "deploys/delivery-7.sql", "adoptions/delivery-4.db", "adoptions/delivery-8.sql",
 }
 
 // checkDelivery opens d and checks its receipts, history and remaining work.
 func checkDelivery(t *testing.T, fixture string, d database) error {
-	skipped := strings.HasPrefix(fixture, "a993f02/") // that release always skipped history
+	skipsHistory := strings.HasPrefix(fixture, "a993f02/") // its consumers skipped older archived messages
 	if d.isPostgres() {
 		pool, err := pgxpool.New(t.Context(), string(d))
 		must(t, err)
 		defer pool.Close()
-		return checkQueues(t, postgres.New(pool), skipped)
+		return checkQueues(t, postgres.New(pool), skipsHistory)
 	}
 	db, err := sqlite.Open(string(d))
 	must(t, err)
 	defer db.Close()
-	return checkQueues(t, sqlite.New(db), skipped)
+	return checkQueues(t, sqlite.New(db), skipsHistory)
 }
 
-func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) error {
+func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipsHistory bool) error {
 	ctx := t.Context()
 	d, err := delivery.New(db, delivery.Options{Consumer: "billing"})
 	must(t, err)
 	if err := d.Migrate(ctx); err != nil {
 		return err
 	}
-	if skips := !d.Since().IsZero(); skips != skipped {
-		return fmt.Errorf("the consumer skips history: %t, want %t", skips, skipped)
+	if skips := !d.Since().IsZero(); skips != skipsHistory {
+		return fmt.Errorf("the consumer skips history: %t, want %t", skips, skipsHistory)
 	}
 	var got []string
 	note := func(format string, args ...any) { got = append(got, fmt.Sprintf(format, args...)) }
@@ -82,7 +82,7 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) e
 		}))
 	}
 
-	// Purge must delete the payload even if the release that completed the message did not record when.
+	// Purge must delete the payload even if the old release did not record the time of completion.
 	purged, err := db.Purge(ctx, in.ID, -100*365*24*time.Hour, 10) // a negative age, so clock skew cannot matter
 	must(t, err)
 	note("purged: %d", purged)
@@ -102,7 +102,7 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) e
 }
 
 func TestReleasedDeliveryDatabasesWork(t *testing.T) {
-	eachDatabase(t, deliveries, func(t *testing.T, fixture string, d database) {
+	eachDatabase(t, deliveryFixtures, func(t *testing.T, fixture string, d database) {
 		// The work must be due even if this machine's clock is behind the one that wrote the fixture.
 		d.exec(t, "UPDATE delivery_work SET available_at = available_at - "+d.dialect("50 * 365 * 86400000", "interval '50 years'"))
 		must(t, checkDelivery(t, fixture, d))
@@ -110,7 +110,7 @@ func TestReleasedDeliveryDatabasesWork(t *testing.T) {
 }
 
 func TestNewerDeliveryIsRefused(t *testing.T) {
-	eachDatabase(t, deliveries, func(t *testing.T, fixture string, d database) {
+	eachDatabase(t, deliveryFixtures, func(t *testing.T, fixture string, d database) {
 		d.exec(t, "INSERT INTO delivery_version (version_id, is_applied) VALUES (99, TRUE)")
 		d.requireRefused(t, "version 99", func() error { return checkDelivery(t, fixture, d) })
 	})

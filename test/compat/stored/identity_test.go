@@ -95,7 +95,7 @@ func checkIdentities(t *testing.T, d database, consumer string, options []delive
 }
 
 func TestUpgradeRepeatsNoEffect(t *testing.T) {
-	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
+	eachDatabase(t, deliveryFixtures, func(t *testing.T, _ string, d database) {
 		var incoming []delivery.Message
 		for _, payload := range []string{"completed", "dead", "retried", "pending"} {
 			incoming = append(incoming, storedOrder(payload, ""))
@@ -138,7 +138,7 @@ func requireAnswers(t *testing.T, d database, consumer, payload string, keys []s
 // A message that a release stored without a key is adopted by the first keyed message with the same content: that one
 // counts as its duplicate. The same content with another key is a new message.
 func TestStoredMessageIsAdoptedOnce(t *testing.T) {
-	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
+	eachDatabase(t, deliveryFixtures, func(t *testing.T, _ string, d database) {
 		requireAnswers(t, d, "billing", "completed", []string{"event-1", "event-2", "event-1", ""},
 			delivery.Duplicate, delivery.Accepted, delivery.Duplicate, delivery.Duplicate)
 	})

@@ -30,15 +30,15 @@ func TestReadOnlyDoesNotMigrate(t *testing.T) {
 }
 
 func TestConcurrentMigrations(t *testing.T) {
-	laterVersions := map[string]string{sqlite4: "3", sqlite5: "2", sqlite6: "1", postgres2: "3", postgres4: "1"}
-	eachDatabase(t, slices.Collect(maps.Keys(laterVersions)), func(t *testing.T, fixture string, d database) {
-		next := d.query(t, "SELECT max(id) + "+laterVersions[fixture]+" FROM "+d.versionTable())
+	pendingMigrations := map[string]string{sqlite4: "3", sqlite5: "2", sqlite6: "1", postgres2: "3", postgres4: "1"}
+	eachDatabase(t, slices.Collect(maps.Keys(pendingMigrations)), func(t *testing.T, fixture string, d database) {
+		wantID := d.query(t, "SELECT max(id) + "+pendingMigrations[fixture]+" FROM "+d.versionTable())
 		var nodes errgroup.Group
 		for range 4 {
 			nodes.Go(func() error { return checkAnswers(t.Context(), fixture, d) })
 		}
 		must(t, nodes.Wait())
-		if d.query(t, "SELECT max(id) FROM "+d.versionTable()) != next {
+		if d.query(t, "SELECT max(id) FROM "+d.versionTable()) != wantID {
 			t.Error("the archive was migrated more than once")
 		}
 	})
@@ -65,7 +65,7 @@ func TestMigrationWithOldWriterConnected(t *testing.T) {
 			_, err := tx.Stmt(statement).Exec(values(i)...)
 			must(t, err)
 		}
-		if !d.isPostgres() { // the old writer also updated the size, on which the migration's allowance depends
+		if !d.isPostgres() { // the old writer also updated the total size, which the migration reads
 			_, err = tx.Exec("UPDATE segments SET bytes = bytes + ? WHERE number = 0", added*(archive.SizeOf(sample.Topic, sample.Message)-archive.RowBytes))
 			must(t, err)
 		}

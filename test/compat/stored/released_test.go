@@ -17,7 +17,8 @@ func TestEverySchemaHasAFixture(t *testing.T) {
 		dirs := strings.Split(name, "/")
 		version, _, _ := strings.Cut(strings.TrimLeft(path.Base(name), "0"), "_")
 		want := dirs[0] + "-" + version + map[string]string{"sqlite": ".db", "postgres": ".sql"}[dirs[1]]
-		if !slices.ContainsFunc(slices.Concat(archives, deliveries, skippedSchemas), func(fixture string) bool { return path.Base(fixture) == want }) {
+		if !slices.ContainsFunc(slices.Concat(archives, deliveryFixtures, skippedSchemas),
+			func(fixture string) bool { return path.Base(fixture) == want }) {
 			t.Errorf("%s has no fixture %s: see testdata/README.md", name, want)
 		}
 	}
