@@ -94,7 +94,7 @@ func checkIdentities(t *testing.T, d database, consumer string, options []delive
 	}
 }
 
-func TestUpgradeRepeatsNoEffect(t *testing.T) {
+func TestUpgradeStillDetectsDuplicates(t *testing.T) {
 	eachDatabase(t, deliveryFixtures, func(t *testing.T, _ string, d database) {
 		var incoming []delivery.Message
 		for _, payload := range []string{"completed", "dead", "retried", "pending"} {
