@@ -15,8 +15,8 @@ import (
 )
 
 // A node of the last release and one of this tree exchange the 1,500 messages of their shared topic,
-// whichever node begins the session. In some cases one node also has 40,000 messages on another topic. Its peer
-// refuses those, and cannot remember so many refusals.
+// whichever node begins the session. In some cases one node also has 40,000 messages on a topic of its own, more
+// than a node can remember as refused (p2p.Options.Refusals).
 func TestSyncWithLastRelease(t *testing.T) {
 	programs := buildOldAndNew(t, "syncpeer")
 	for _, extra := range [][2]int{{0, 0}, {40_000, 0}, {0, 40_000}} {

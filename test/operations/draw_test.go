@@ -182,7 +182,7 @@ func (d *planGenerator) nodeWhere(matches func(n int) bool) int {
 	return noNode
 }
 
-// burst returns a random burst. One of up to 50 messages may have payloads that SQLite stores outside its rows.
+// burst returns a burst of random topic and payload size. If messages <= 50, the size may exceed sqlite.InlineBytes.
 func (d *planGenerator) burst(from, messages int) burst {
 	b := burst{from: from, topic: pick(d, d.nodes[from].topics), messages: messages, size: pick(d, []int{20, 100, 1500})}
 	if messages <= 50 && d.oneIn(4) {

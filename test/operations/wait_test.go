@@ -16,8 +16,8 @@ const (
 	// hangUpTimeout is the 25 s in which a node closes a silent connection, with room for a busy machine. The
 	// transport alone would take 40 s.
 	hangUpTimeout = 35 * time.Second
-	// topicsTimeout is how long connected nodes may take to learn each other's topics. It must expire before
-	// they close a dead connection between them, or a node that still sends on that connection would pass.
+	// topicsTimeout is how long connected nodes may take to learn each other's topics. It must expire before they
+	// close a dead connection between them, or the test would miss a node that announces its topics on the dead one.
 	topicsTimeout = 10 * time.Second
 )
 

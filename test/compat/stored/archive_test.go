@@ -112,7 +112,7 @@ func checkAnswersInMode(ctx context.Context, fixture string, d database, readOnl
 }
 
 // checkSize checks that b holds the given number of messages, all intact, and that b.Size is the sum of their sizes.
-// b.Size may be lower by an allowance: the growth that a migration caused, up to archive.RowBytes per message.
+// b.Size may be lower by an allowance: the archive.RowBytes per message that a migration of one of oldArchives added.
 func checkSize(ctx context.Context, b archive.Backend, messages int) error {
 	rows, err := b.Select(ctx, archive.Selection{Data: true, Sizes: true, Limit: messages + 1})
 	if err != nil {

@@ -21,7 +21,7 @@ func (d database) join(t *testing.T, hash message.Algorithm) error {
 	return b.Join(t.Context(), hash, archive.Retention{})
 }
 
-// An archive of an earlier release records its hash algorithm, and refuses another even when it has no messages left.
+// After an upgrade, an archive records its hash algorithm, and refuses another even when it has no messages left.
 func TestHashAlgorithmIsRecorded(t *testing.T) {
 	eachDatabase(t, []string{postgres2, postgres3, postgres4}, func(t *testing.T, fixture string, d database) {
 		if fixture == postgres4 { // this fixture already records its algorithm

@@ -65,7 +65,7 @@ func TestMigrationWithOldWriterConnected(t *testing.T) {
 			_, err := tx.Stmt(statement).Exec(values(i)...)
 			must(t, err)
 		}
-		if !d.isPostgres() { // the old writer also updated the total size, which the migration reads
+		if !d.isPostgres() { // the old writer also updated the size, from which the migration computes its allowance
 			_, err = tx.Exec("UPDATE segments SET bytes = bytes + ? WHERE number = 0", added*(archive.SizeOf(sample.Topic, sample.Message)-archive.RowBytes))
 			must(t, err)
 		}
