@@ -100,8 +100,12 @@ func TestUpgradeStillDetectsDuplicates(t *testing.T) {
 		for _, payload := range []string{"completed", "dead", "retried", "pending"} {
 			incoming = append(incoming, storedOrder(payload, ""))
 		}
-		options := []delivery.Options{{}, {Tenant: nthWord(0)}, {Key: nthWord(0)},
-			{Key: nthWord(0), Tenant: nthWord(0)}}
+		options := []delivery.Options{
+			{},
+			{Tenant: nthWord(0)},
+			{Key: nthWord(0)},
+			{Key: nthWord(0), Tenant: nthWord(0)},
+		}
 		checkIdentities(t, d, "billing", options, incoming, storedOrder("outgoing", ""), 2)
 	})
 }
