@@ -526,6 +526,7 @@ func TestSubscriberWithoutLink(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		lost := logCounter{"message not sent to a peer", new(count)}
 		n := start(t, Options{AllowNoPeers: true, Logger: slog.New(lost)})
+		synctest.Wait() // as it starts, gossipsub queues messages for each connected peer, whatever its protocols
 		deaf := dial(t, n)
 		deaf.subscribe(topicA)
 		time.Sleep(time.Second)
