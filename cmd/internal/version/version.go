@@ -1,6 +1,10 @@
 package version
 
-import "runtime/debug"
+import (
+	"runtime/debug"
+
+	"github.com/msgpath/msgpath/internal/buildcommit"
+)
 
 // Text returns the program's name with the module's version, its commit, the build tags and the
 // release of Go.
@@ -11,14 +15,16 @@ func Text(program string) string {
 	}
 	text := program + " " + info.Main.Version
 	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			text += ", commit " + s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			text += " with uncommitted changes"
-		case s.Key == "-tags":
+		if s.Key == "-tags" {
 			text += ", built with -tags " + s.Value
 		}
+	}
+	commit, isDirty := buildcommit.Read(info)
+	if commit != "" {
+		text += ", commit " + commit
+	}
+	if isDirty {
+		text += " with uncommitted changes"
 	}
 	return text + ", " + info.GoVersion
 }
