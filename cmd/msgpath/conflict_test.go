@@ -1,0 +1,21 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// This test replaces the embedded lock, so it must not run in parallel.
+func TestLockWithConflictNamesItsRemedy(t *testing.T) {
+	lock := msgpath.Lock
+	t.Cleanup(func() { msgpath.Lock = lock })
+	msgpath.Lock = slices.Concat(lock, []byte("<<<<<<< HEAD\n"))
+	_, err := readBuiltInLock(verdict.Record{}, true)
+	if err == nil || !strings.HasPrefix(err.Error(), "msgpath.lock: ") || !strings.HasSuffix(err.Error(), "run make lock") {
+		t.Errorf("error %v, want the file and make lock", err)
+	}
+}
