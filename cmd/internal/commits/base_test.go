@@ -68,3 +68,14 @@ func TestCheckout(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderMergeBase(t *testing.T) {
+	dir := repository(t, "one", "two")
+	git(t, dir, "checkout", "--quiet", "-b", "branch", "one")
+	git(t, dir, "commit", "--quiet", "--allow-empty", "-m", "work")
+	for base, want := range map[string]string{"one": "", "HEAD": "", "two": git(t, dir, "rev-parse", "one")} {
+		if got := OlderMergeBase(t.Context(), dir, base, "HEAD"); got != want {
+			t.Errorf("with the base %s: got %q, want %q", base, got, want)
+		}
+	}
+}
