@@ -93,7 +93,7 @@ func reproduceSection(r inbox.Results, runs []deliveryRun, files []string) secti
 		if i < len(files) && files[i] != "" {
 			file = files[i]
 		}
-		g.Rows = append(g.Rows, []string{run.name, run.finished.UTC().Format(time.DateTime), fmt.Sprintf("%.12s", run.version) + dirtySuffix(run.version), run.command, file})
+		g.Rows = append(g.Rows, []string{run.name, run.finished.UTC().Format(time.DateTime), shortCommit(run.version), run.command, file})
 	}
 	s := section{Title: "Reproduce", Method: true, Tables: []grid{g}, Files: unique(files), Text: []string{
 		"A command writes JSON to stdout and progress to stderr; msgpath report FILE prints the tables. " +
@@ -109,13 +109,4 @@ func reproduceSection(r inbox.Results, runs []deliveryRun, files []string) secti
 			"A run is also invalid if no backlog built up, or if on PostgreSQL no caller waited for a connection.")
 	}
 	return s
-}
-
-// dirtySuffix returns "+dirty", the mark of a build with uncommitted changes, if shortening version to 12 characters
-// cuts that mark off. Otherwise it returns "".
-func dirtySuffix(version string) string {
-	if len(version) > 12 && strings.HasSuffix(version, "+dirty") {
-		return "+dirty"
-	}
-	return ""
 }
