@@ -41,7 +41,7 @@ func TestHelpAfterEveryCommand(t *testing.T) {
 func TestHelpHasGroups(t *testing.T) {
 	for command, want := range map[string]string{
 		"":      `(?s)\n +msgpath bench all  .*\n +msgpath check  .*\nCommands:\n  bench .*\n\nYour own code:\n  check `,
-		"bench": `(?s)<what> +micro: .*\nWorkload:\n +--messages.*\nChecks:\n.*--accept.*\nOutput:\n +--out.*\nProfiles:\n +--cpuprofile`,
+		"bench": `(?s)<benchmark> +micro: .*\nWorkload:\n +--messages.*\nChecks:\n.*--accept.*\nOutput:\n +--out.*\nProfiles:\n +--cpuprofile`,
 	} {
 		if text := help(t, strings.Fields(command+" --help")...); !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("msgpath %s --help does not match %s:\n%s", command, want, text)
