@@ -15,7 +15,10 @@ func TestLockWithConflictNamesItsRemedy(t *testing.T) {
 	t.Cleanup(func() { msgpath.Lock = lock })
 	msgpath.Lock = slices.Concat(lock, []byte("<<<<<<< HEAD\n"))
 	_, err := readBuiltInLock(verdict.Record{}, true)
-	if err == nil || !strings.HasPrefix(err.Error(), "msgpath.lock: ") || !strings.HasSuffix(err.Error(), "run make lock") {
+	if err == nil {
+		t.Fatal("a lock with a conflict marker is read")
+	}
+	if !strings.HasPrefix(err.Error(), "msgpath.lock: ") || !strings.HasSuffix(err.Error(), "run make lock") {
 		t.Errorf("error %v, want the file and make lock", err)
 	}
 }

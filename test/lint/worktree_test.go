@@ -57,7 +57,8 @@ func TestWorktreeNamesItsOwnCommit(t *testing.T) {
 		}
 		buildvcs, pkg, variable, commit := match[1], match[2], match[3], match[4]
 		if buildvcs != step.buildvcs || commit != step.commit {
-			t.Errorf("%s: -buildvcs=%s and commit %q, want %s and %q", step.name, buildvcs, commit, step.buildvcs, step.commit)
+			t.Errorf("%s: -buildvcs=%s and commit %q, want %s and %q",
+				step.name, buildvcs, commit, step.buildvcs, step.commit)
 		}
 		// The linker ignores a variable that does not exist.
 		source, err := os.ReadFile(filepath.Join(root, pkg, filepath.Base(pkg)+".go"))
