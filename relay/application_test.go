@@ -32,7 +32,7 @@ func (n *node) receiveMany(messages int) {
 	}
 }
 
-func TestApplicationIsWaitedFor(t *testing.T) {
+func TestSendersWaitForSlowApplication(t *testing.T) {
 	const messages, queue = 300, 32
 	for name, send := range map[string]func(*node){
 		"Receive": func(n *node) { n.receiveMany(messages) },

@@ -10,7 +10,7 @@ import (
 )
 
 // The store gets a message's sender and time of arrival, even if the message has had to wait for the store.
-func TestArrival(t *testing.T) {
+func TestStoreGetsSenderAndArrivalTime(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 )
 
 // Concurrent calls of Publish, Join and Leave lose no published message (logos-messaging/logos-delivery-go#1070).
-func TestPublishJoinLeaveAtOnce(t *testing.T) {
+func TestConcurrentPublishJoinLeave(t *testing.T) {
 	topics := []string{"/t/0", "/t/1", "/t/2", "/t/3"}
 	n := start(t, Options{AllowNoPeers: true})
 	other := start(t, Options{Topics: topics})
@@ -224,7 +224,7 @@ func TestOneLocalDelivery(t *testing.T) {
 
 // Each validator runs once per message, even in concurrent validations. The validator slices have spare capacity to
 // expose an append to a shared slice, a bug that topicValidator had in logos-messaging/logos-delivery-go.
-func TestEveryValidatorOnce(t *testing.T) {
+func TestEachValidatorRunsOncePerMessage(t *testing.T) {
 	const parallel = 8
 	var together sync.WaitGroup
 	together.Add(parallel)
@@ -280,7 +280,7 @@ func TestReplyFromStage(t *testing.T) {
 }
 
 // checkUnmodified detects a changed message. The other tests rely on it, through node.lastStage.
-func TestWitness(t *testing.T) {
+func TestCheckUnmodifiedDetectsAChange(t *testing.T) {
 	for _, path := range paths {
 		env := message.Wrap(counters.Set{}, message.Format{Decoder: path.decoder()}, topicA, encode(t, sample(0, 8)))
 		if err := checkUnmodified(message.Blake3, env); err != nil {

@@ -475,7 +475,7 @@ func TestRepliesOnNarrowLink(t *testing.T) {
 
 // topicA, which also has a fast subscriber, overloads the link to the only subscriber of topicB. Publish on topicB
 // returns ErrBusy during the overload, and every message that it accepts arrives.
-func TestLightTopicBesideHeavy(t *testing.T) {
+func TestLightTopicSharesOverloadedLink(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		both := Options{Topics: []string{topicA, topicB}}
 		n, far, near := start(t, both), start(t, both), start(t, Options{})

@@ -104,7 +104,7 @@ func TestTreesRepair(t *testing.T) {
 }
 
 // A stopping node still answers the request for a message that it has just withheld (announced instead of sent).
-func TestTreesStop(t *testing.T) {
+func TestTreesAnswerIWantWhileStopping(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		first, _, far, last := diamond(t, Options{}, ignoreAfterFirst())
 		deliveryTime(t, first, far, 1)
@@ -172,7 +172,7 @@ func TestTreesBannedPeer(t *testing.T) {
 }
 
 // A stopping node waits for a late IWANT, and meanwhile forwards the messages that it receives.
-func TestTreesLinger(t *testing.T) {
+func TestTreesWaitForLateIWantAtStop(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, parent, other, request := startWithholding(t)
 		go n.Close()
@@ -188,7 +188,7 @@ func TestTreesLinger(t *testing.T) {
 }
 
 // Sending a message to a peer also flushes the pending IHAVEs for that peer.
-func TestTreesAnnounceAlong(t *testing.T) {
+func TestTreesPiggybackIHaves(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		_, parent, other, _ := startWithholding(t)
 		data := samples(t, 2, 4, 100)

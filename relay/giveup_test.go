@@ -62,7 +62,7 @@ func withBothKindsOfStage(t *testing.T, test func(t *testing.T, asApplication bo
 	}
 }
 
-func TestStopGivesUpOnlyTheFailingStage(t *testing.T) {
+func TestStopAbandonsOnlyTheFailingStage(t *testing.T) {
 	withBothKindsOfStage(t, func(t *testing.T, asApplication bool) {
 		const messages = 100
 		down, healthy := &service{delay: 2 * time.Second, answer: always(errService)}, &service{answer: always(nil)}

@@ -143,7 +143,7 @@ func (s teedStream) Read(b []byte) (int, error) { return io.TeeReader(s.Stream, 
 
 // A node sends a greeting on each stream that it opens, and in answer to each stream that its peer opens. That must not
 // loop: two nodes greet each other at most twice per connection, and neither is penalised.
-func TestGreetingsEnd(t *testing.T) {
+func TestGreetingsDoNotLoop(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		hosts := []*greetedHost{{Host: p2ptest.Host(t)}, {Host: p2ptest.Host(t)}}
 		a, b := startOn(t, hosts[0], wakuOptions), startOn(t, hosts[1], wakuOptions)

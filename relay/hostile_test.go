@@ -109,7 +109,7 @@ var attacks = map[string]func(*testing.T, *node){
 
 // A publisher and a subscriber know only one node. While others attack that node, the subscriber gets at least 99 % of
 // the messages.
-func TestHonestPeers(t *testing.T) {
+func TestHonestPeersAreServedUnderAttack(t *testing.T) {
 	testutil.Slow(t)
 	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
@@ -118,8 +118,9 @@ func TestHonestPeers(t *testing.T) {
 	}
 }
 
-// This repeats TestHonestPeers in real time, where an attack can also take CPU time from the honest peers.
-func TestHonestPeersInRealTime(t *testing.T) {
+// This repeats TestHonestPeersAreServedUnderAttack in real time, where an attack can also take CPU time
+// from the honest peers.
+func TestHonestPeersAreServedUnderAttackInRealTime(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	for name, attack := range attacks {

@@ -101,7 +101,7 @@ func (p *powerCut) NewConn(conn net.Conn, isServer bool, scope network.PeerScope
 
 // A hub restarts while its old connections look alive. It grafts only six of its seven leaves, so the leaves must send
 // their own GRAFTs on the new connections.
-func TestHubReturnsUnnoticed(t *testing.T) {
+func TestLeavesRegraftAfterUnnoticedHubRestart(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		cut := new(powerCut)
 		old := startOn(t, p2ptest.Host(t, libp2p.Muxer(yamux.ID, cut)), wakuShardOptions(1)).host

@@ -215,7 +215,7 @@ func TestDuplicateCost(t *testing.T) {
 }
 
 // An invalid message gets no message hash, so its gossip id is charged for all of its bytes.
-func TestRefusedCost(t *testing.T) {
+func TestGossipIDCostOfInvalidMessage(t *testing.T) {
 	counts := counters.New()
 	n := start(t, Options{Counts: counts, Path: PathZerocopy})
 	bad := [][]byte{encode(t, &pb.WakuMessage{Payload: []byte("no content topic")}), encode(t, sampleOfSize(t, message.DefaultMaxSize+1)), []byte("\x0a\xff")}
@@ -238,7 +238,7 @@ func TestRefusedCost(t *testing.T) {
 
 // Publisher, receiver and store compute the same hash, on every path, with each algorithm, and whichever fields are
 // set.
-func TestOneHash(t *testing.T) {
+func TestPublisherReceiverAndStoreAgreeOnHash(t *testing.T) {
 	for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {
 		for _, path := range paths {
 			t.Run(hash.String()+"/"+path.String(), func(t *testing.T) {
@@ -311,7 +311,7 @@ func TestPublishTwice(t *testing.T) {
 
 // On PathZerocopy, the hash of a published message is not counted at a stage's call site, even if the stage asks for
 // it before Publish has returned.
-func TestPublisherIsCharged(t *testing.T) {
+func TestPublishedHashIsNotChargedToAStage(t *testing.T) {
 	counts := counters.New()
 	n := start(t, Options{Counts: counts, Path: PathZerocopy, AllowNoPeers: true, Stages: []Stage{askHash}})
 	var sent batch
@@ -332,7 +332,7 @@ func TestPublisherIsCharged(t *testing.T) {
 }
 
 // Inject must not take the payload's digest from m.ID, which the caller may have computed in any way.
-func TestInjectedID(t *testing.T) {
+func TestInjectDoesNotTrustTheGivenID(t *testing.T) {
 	n := start(t, Options{Path: PathZerocopy})
 	m := gossipMessage(topicA, encode(t, sample(0, 100)))
 	m.ID = GossipID(topicA, encode(t, sample(1, 100)))

@@ -97,7 +97,7 @@ func TestProtocols(t *testing.T) {
 
 // hasFeature enables GossipSubFeatureMesh for ProtocolWaku, unlike gossipsub's default. Otherwise Waku peers would
 // never be grafted.
-func TestFeature(t *testing.T) {
+func TestWakuProtocolHasMeshFeature(t *testing.T) {
 	if pubsub.GossipSubDefaultFeatures(pubsub.GossipSubFeatureMesh, ProtocolWaku) {
 		t.Error("gossipsub grants the mesh by itself")
 	}

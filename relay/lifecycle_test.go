@@ -48,7 +48,7 @@ func TestCloseBeforeRun(t *testing.T) {
 	}
 }
 
-func TestCloseAtOnceWithRun(t *testing.T) {
+func TestCloseRacesWithRun(t *testing.T) {
 	h := p2ptest.Host(t)
 	for range 20 {
 		n := newNode(t, h, Options{})
@@ -142,7 +142,7 @@ func TestJoinLeaveRejoin(t *testing.T) {
 
 // Leave is called while a validated message still waits for gossipsub's blocked event loop. The message must be
 // delivered, and be sent to the peers before the node unsubscribes.
-func TestLeaveHandsOverAccepted(t *testing.T) {
+func TestLeaveDeliversAcceptedMessages(t *testing.T) {
 	var n *node
 	var eventLoop *gate
 	sent := make(map[message.Hash]bool) // a slow peer may ask for a second copy at any time

@@ -139,7 +139,7 @@ func TestGreetingFollowsAdmission(t *testing.T) {
 
 // A peer whose machine has vanished reconnects while its old connection looks alive. Messages pass both ways
 // immediately, and delivery continues after the old connection has ended.
-func TestComesBack(t *testing.T) {
+func TestPeerReconnectsWhileOldConnectionLooksAlive(t *testing.T) {
 	t.Parallel()
 	const messages = 200
 	n, crashed := start(t, Options{}), start(t, Options{})
@@ -212,7 +212,7 @@ func TestStreamIsReplaced(t *testing.T) {
 
 // A plain gossipsub peer forgets the node's topics when the peer's own stream fails. So the node sends them again when
 // the peer opens a new stream.
-func TestPeerBeginsAnew(t *testing.T) {
+func TestTopicsAreResentWhenPeerOpensNewStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{})
 		l := listen(t, n)
@@ -264,7 +264,7 @@ func TestPeerReplacesStream(t *testing.T) {
 }
 
 // A peer whose new stream does not subscribe to a topic is no subscriber, even if it is still in the topic's mesh.
-func TestBackWithOtherTopic(t *testing.T) {
+func TestPeerReturnsWithoutItsSubscription(t *testing.T) {
 	n := start(t, Options{})
 	l := listen(t, n)
 	l.graft(topicA)

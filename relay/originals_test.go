@@ -21,7 +21,7 @@ func flipped(data []byte, at int) []byte {
 }
 
 // The cache never returns the id of another message, whichever byte the two differ in.
-func TestOriginalsCompare(t *testing.T) {
+func TestOriginalsDistinguishEveryByte(t *testing.T) {
 	t.Parallel()
 	data := encode(t, sample(0, 4*sampleBytes))
 	id := newOriginals().memoizeID(func(m *pubsubpb.Message) string { return GossipID(m.GetTopic(), m.GetData()) })

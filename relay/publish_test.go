@@ -76,7 +76,7 @@ func TestPublishBytesRefused(t *testing.T) {
 }
 
 // A message from PublishBytes may be old, so it goes to Options.Restore instead of Options.Store.
-func TestPublishBytesRestores(t *testing.T) {
+func TestPublishBytesCallsRestore(t *testing.T) {
 	for _, path := range paths {
 		var stored, restored atomic.Int64
 		var r *Relay

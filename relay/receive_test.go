@@ -69,7 +69,7 @@ func TestReceive(t *testing.T) {
 }
 
 // Receive calls Options.Restore instead of Options.Store, and returns its error.
-func TestReceiveRestores(t *testing.T) {
+func TestReceiveCallsRestore(t *testing.T) {
 	never := func(context.Context, *message.Envelope) error { t.Error("Store was called"); return nil }
 	refusing := func(context.Context, *message.Envelope) error { return errRefused }
 	n := start(t, Options{Store: never, Restore: refusing})
@@ -104,7 +104,7 @@ func TestReceiveRefuses(t *testing.T) {
 }
 
 // If the caller's context ends during validation, Receive returns the context's error, and not ErrRejected.
-func TestReceiveEnds(t *testing.T) {
+func TestReceiveReturnsContextError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	n := start(t, Options{Validators: []Validator{func(ctx context.Context, _ *message.Envelope) error {
 		cancel()

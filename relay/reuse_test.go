@@ -106,7 +106,7 @@ func TestJoinKeepsItsOwnValidators(t *testing.T) {
 }
 
 // New must not modify the caller's Options, which may be used for a second relay.
-func TestCheckSharingLeavesTheCallersOptions(t *testing.T) {
+func TestCheckSharingDoesNotModifyOptions(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		o := Options{CheckSharing: true, Stages: []Stage{askHash}}
 		if _, err := New(p2ptest.Host(t), o); err != nil {
@@ -119,7 +119,7 @@ func TestCheckSharingLeavesTheCallersOptions(t *testing.T) {
 }
 
 // The filter must not modify its input, which is part of gossipsub's RPC.
-func TestSubscriptionFilterLeavesItsInput(t *testing.T) {
+func TestSubscriptionFilterDoesNotModifyItsInput(t *testing.T) {
 	subs := subOpts(true, strings.Repeat("x", maxTopicLength+1), topicA)
 	want := slices.Clone(subs)
 	allowed, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).
@@ -181,7 +181,7 @@ func TestWithheldCopyKeepsItsLabel(t *testing.T) {
 
 // gossipsub shares one RPC among all recipients of a message. So forest.send must copy the RPC before it adds the
 // IHAVEs for one peer.
-func TestAnnouncementsGoAlongToOnePeer(t *testing.T) {
+func TestPiggybackedIHavesReachOnlyOnePeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, parent, other, _ := startWithholding(t)
 		time.Sleep(trees.MaxRepair / 10) // an idle node sends its first IHAVE early, and delays the next

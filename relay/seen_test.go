@@ -12,7 +12,7 @@ import (
 // A repeated message is handled once, as long as its copies arrive within SeenTTL of each other
 // (libp2p/go-libp2p-pubsub#502). After gossipsub has swept the expired id from its cache, the store detects the
 // duplicate.
-func TestSeen(t *testing.T) {
+func TestRepeatsWithinAndAfterSeenTTL(t *testing.T) {
 	p2ptest.Simulate(t, testSeen)
 }
 

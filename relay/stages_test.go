@@ -59,7 +59,7 @@ func (n *node) expectDelivered(want uint64) {
 	}
 }
 
-func TestStageRepliesBehindStore(t *testing.T) {
+func TestStageRepliesFromAsyncStore(t *testing.T) {
 	const requestSize = 8
 	for name, c := range map[string]struct{ requests, replies, replySize, queue int }{
 		"to a burst":  {requests: 300, replies: 1, replySize: 16, queue: 64},
@@ -95,7 +95,7 @@ func TestStageRepliesBehindStore(t *testing.T) {
 
 // A stage called from a store's goroutine publishes to a second relay, and passes on its context. That cannot deadlock,
 // so the calls must wait for room in the second relay's queue instead of overfilling it.
-func TestStageBehindStoreBridges(t *testing.T) {
+func TestStageBridgesRelaysFromAsyncStore(t *testing.T) {
 	const messages, queue = 100, 16
 	for name, c := range map[string]struct{ ownGoroutine, submit bool }{
 		"in the stage":         {},
@@ -132,7 +132,7 @@ func TestStageBehindStoreBridges(t *testing.T) {
 
 // A stage publishes replies into the full queue of the topic's handler, which is itself waiting for the stage. Publish
 // must detect that deadlock before its context times out, and must not wait again for each later reply.
-func TestStageBehindStoreRepliesWithTimeout(t *testing.T) {
+func TestStageRepliesFromAsyncStoreWithTimeout(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const requests, requestSize, timeout = 200, 8, 500 * time.Millisecond
 		var n *node

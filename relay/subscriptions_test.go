@@ -92,7 +92,7 @@ func numberedTopics(n int) (topics []string) {
 }
 
 // A subscription beyond the limit is ignored and logged. The count starts again on the peer's next stream.
-func TestTopicsCountForOneStream(t *testing.T) {
+func TestTopicLimitIsPerStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		log := make(p2ptest.Log, 10)
 		n := start(t, Options{Logger: slog.New(log)})

@@ -29,7 +29,7 @@ func star(t *testing.T, size int) (hub *node, leaves []*node) {
 
 // Leaves whose only peer is the hub get every message, even with twice as many leaves as gossipsub's default mesh
 // holds.
-func TestHub(t *testing.T) {
+func TestHubReachesAllLeaves(t *testing.T) {
 	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 300
@@ -135,7 +135,7 @@ func TestCatchUpReach(t *testing.T) {
 	}
 }
 
-func TestRecent(t *testing.T) {
+func TestRecentIDsAreBounded(t *testing.T) {
 	r, now := new(recentIDs), time.Now()
 	for range 50_000 {
 		r.add("many", now.UnixNano())

@@ -107,7 +107,7 @@ func (r reader) next() *pb.RPC {
 	return rpc
 }
 
-func TestControlOvertakes(t *testing.T) {
+func TestControlOvertakesQueuedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newTestQueue()
 		peer := q.onPipe(t)
@@ -127,7 +127,7 @@ func TestControlOvertakes(t *testing.T) {
 }
 
 // After a stall, the peer gets fresh messages and a queued GRAFT, but neither expired messages nor a stale IHAVE.
-func TestWaitingTime(t *testing.T) {
+func TestExpiredEntriesAreDroppedAfterStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newTestQueue()
 		peer := q.onPipe(t)
@@ -192,7 +192,7 @@ func TestOverload(t *testing.T) {
 	})
 }
 
-func TestBounds(t *testing.T) {
+func TestQueueIsBounded(t *testing.T) {
 	for name, o := range map[string]Load{"messages": {3, 1 << 20}, "bytes": {100, 3500}} {
 		t.Run(name, func(t *testing.T) {
 			q := newTestQueue()
@@ -242,7 +242,7 @@ func TestWriteFails(t *testing.T) {
 }
 
 // A failed write is not retried if its message has waited longer than MaxWait.
-func TestLateRetry(t *testing.T) {
+func TestExpiredMessageIsNotRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newTestQueue()
 		q.send(0, 1, 20_000)
@@ -258,7 +258,7 @@ func TestLateRetry(t *testing.T) {
 }
 
 // A sender that waits for HasRoom saturates the link and loses nothing, at any bandwidth and message size.
-func TestRoom(t *testing.T) {
+func TestWaitingForRoomSaturatesLinkWithoutLoss(t *testing.T) {
 	for _, c := range []struct {
 		bits, size int
 		wait       time.Duration

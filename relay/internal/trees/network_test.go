@@ -318,13 +318,13 @@ var faults = map[string]func(*sim){
 }
 
 // No fault delays a message beyond the bound of sim.check. Afterwards each node again gets about one copy per message.
-func TestNetworks(t *testing.T) {
+func TestSimulatedNetworksRecoverFromFaults(t *testing.T) {
 	for _, name := range []string{"churn", "closers"} {
 		t.Run(name, func(t *testing.T) { simulate(t, 1, faults[name]) })
 	}
 }
 
-func TestManyNetworks(t *testing.T) {
+func TestManySimulatedNetworks(t *testing.T) {
 	testutil.Slow(t)
 	for name, fault := range faults {
 		for seed := range uint64(4) {

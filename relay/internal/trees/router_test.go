@@ -313,7 +313,7 @@ func TestTraces(t *testing.T) {
 
 // Each new publisher label takes an entry in the route table, so a peer that invents labels evicts idle routes. A busy
 // publisher must keep its route, and a new publisher must still get one.
-func TestFreshLabels(t *testing.T) {
+func TestInventedLabelsDoNotEvictBusyRoutes(t *testing.T) {
 	s := script{Router: New(maxDelay)}
 	expect := func(step, want string) {
 		t.Helper()
@@ -412,8 +412,8 @@ func FuzzRouter(f *testing.F) {
 	})
 }
 
-// TestBounds overfills each of the Router's tables. The Router must fall back to plain gossipsub, and later recover.
-func TestBounds(t *testing.T) {
+// The test overfills each of the Router's tables. The Router must fall back to plain gossipsub, and later recover.
+func TestRouterFallsBackWhenTablesAreFull(t *testing.T) {
 	r := New(maxDelay)
 	accept := func(now time.Duration, id string, label Label) Label {
 		r.Arrived(now, Copy{ID: id, From: "A", Label: label})
