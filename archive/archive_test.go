@@ -159,7 +159,7 @@ func requireStored(t *testing.T, a *archive.Archive, n ...int) {
 	}
 }
 
-func TestGroupsWhatIsQueued(t *testing.T) {
+func TestQueuedMessagesAreBatched(t *testing.T) {
 	g := newGate()
 	stored, reports := recordReports()
 	var sizes []int

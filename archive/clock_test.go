@@ -72,7 +72,7 @@ func TestWrongClock(t *testing.T) {
 }
 
 // After a downtime longer than Retention.Age, the age cutoff catches up by only an hour per minute.
-func TestRetentionAfterAbsence(t *testing.T) {
+func TestRetentionAfterDowntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := archive.NewMemory()
 		var rows []archive.Row
@@ -170,7 +170,7 @@ func TestRestoreComparesWholeKeys(t *testing.T) {
 }
 
 // Ready fails once a message has waited over 10 s, whether Insert or Options.Stored is blocking.
-func TestReadyEndsWithAWait(t *testing.T) {
+func TestReadyFailsWhileInsertOrStoredBlocks(t *testing.T) {
 	for name, hangs := range map[string]struct{ insert, stored bool }{"insert": {insert: true}, "consumer": {stored: true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -215,7 +215,7 @@ func TestReadyEndsWithAWait(t *testing.T) {
 }
 
 // Ready also fails if inserts make progress, but a message waits over 10 s in the queue.
-func TestReadyEndsWithALongQueue(t *testing.T) {
+func TestReadyFailsWithALongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := insertStub{Memory: archive.NewMemory()}
 		b.insert = func(ctx context.Context, rows []archive.Row) ([]bool, error) {

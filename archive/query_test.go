@@ -21,7 +21,7 @@ func fiftyRows(t *testing.T) (archive.Backend, []archive.Row) {
 	return b, rows
 }
 
-func TestPagesTwice(t *testing.T) {
+func TestPagesCanBeIteratedTwice(t *testing.T) {
 	b, rows := fiftyRows(t)
 	cursor := rows[0].Key.Hash
 	pages := start(t, b, archive.Options{}).Pages(t.Context(), archive.Query{Forward: true, Cursor: cursor[:]})
@@ -49,7 +49,7 @@ func TestCursorOutsideTheRange(t *testing.T) {
 	}
 }
 
-func TestVerifyWithoutProgress(t *testing.T) {
+func TestVerifyWithNilProgressCallback(t *testing.T) {
 	b, _ := fiftyRows(t)
 	if damaged, err := archive.Verify(t.Context(), b, nil); err != nil || len(damaged) > 0 {
 		t.Errorf("damaged %v: %v", damaged, err)

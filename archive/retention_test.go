@@ -82,7 +82,7 @@ func (f *failingDeleter) Delete(ctx context.Context, keys []message.Key) error {
 	return f.Memory.Delete(ctx, keys)
 }
 
-func TestPruneTellsWhatFailed(t *testing.T) {
+func TestPruneReturnsTheBackendsError(t *testing.T) {
 	b := &failingDeleter{Memory: archive.NewMemory()}
 	a := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 1}, Logger: slog.New(slog.DiscardHandler)})
 	defer closeArchive(t, a)
@@ -109,7 +109,7 @@ func TestPruneTellsWhatFailed(t *testing.T) {
 	}
 }
 
-func TestRetentionRefuses(t *testing.T) {
+func TestValidateRefusesNegativeRetention(t *testing.T) {
 	err := archive.Options{
 		Window:    -1,
 		Retention: archive.Retention{Age: -1, Count: -1, Bytes: math.MinInt64, Interval: -1, Batch: -1},
@@ -181,7 +181,7 @@ func (b *hookBackend) Select(ctx context.Context, s archive.Selection) ([]archiv
 }
 
 // An archive stays ready and keeps storing while it deletes a large backlog of old messages (nwaku#2278).
-func TestRetentionOfManyAtTheStart(t *testing.T) {
+func TestReadyWhilePruningALargeBacklog(t *testing.T) {
 	const old = 200_000
 	b := archive.NewMemory()
 	rows := make([]archive.Row, old)
@@ -228,7 +228,7 @@ func (c *pruneGate) MayPrune(context.Context) (time.Duration, error) {
 }
 
 // While MayPrune fails or asks to wait, inserts continue, but neither Prune nor an insert deletes anything.
-func TestRetentionAsksASharedBackend(t *testing.T) {
+func TestRetentionWaitsForMayPrune(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &pruneGate{Memory: archive.NewMemory()}
 		b.fail.Store(true)
@@ -258,7 +258,7 @@ func TestRetentionAsksASharedBackend(t *testing.T) {
 	})
 }
 
-func TestAgeBesideUnstampedMessages(t *testing.T) {
+func TestAgeRetentionWithUnstampedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := archive.NewMemory()
 		a := start(t, b, archive.Options{Retention: archive.Retention{Age: 2 * time.Minute}})

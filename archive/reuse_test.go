@@ -27,7 +27,7 @@ func paddedMessage(size int) *pb.WakuMessage {
 }
 
 // When Memory strips unknown fields, it must not modify the Envelope's message, which other consumers read.
-func TestMemoryLeavesTheSharedMessage(t *testing.T) {
+func TestMemoryDoesNotModifyTheSharedMessage(t *testing.T) {
 	for _, size := range []int{10, 10_000} {
 		env := received(t, counters.Set{}, message.Aliasing, paddedMessage(size))
 		shared, err := env.Message(counters.Site{})

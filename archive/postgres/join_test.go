@@ -108,7 +108,7 @@ const slowInsertsSQL = `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql 
 	CREATE TRIGGER slow AFTER INSERT ON messages_settings FOR EACH ROW EXECUTE FUNCTION slow()`
 
 // If two groups of nodes with conflicting settings join a new database at once, exactly one group succeeds.
-func TestJoinTogether(t *testing.T) {
+func TestConcurrentJoinsWithConflictingSettings(t *testing.T) {
 	hashes := [2]message.Algorithm{message.Blake3, message.WakuSHA256}
 	for name, join := range map[string]func(*testing.T, *postgres.Database, int) error{
 		"--hash": func(t *testing.T, d *postgres.Database, group int) error {
@@ -208,7 +208,7 @@ func TestRetentionAfterACrash(t *testing.T) {
 
 // While the first node is disconnected, a second joins with a different retention. The second node must delete
 // nothing, and must stop being ready once the first reconnects.
-func TestClaimReturns(t *testing.T) {
+func TestRetentionConflictAfterReconnect(t *testing.T) {
 	t.Parallel()
 	url := postgrestest.Database(t)
 	first := joinNode(t, slowRenew, url, keepAll)

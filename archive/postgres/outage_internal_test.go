@@ -38,7 +38,7 @@ func TestOneAttemptAfterPatience(t *testing.T) {
 }
 
 // A canceled insert says nothing about the server, so it must not change the result of Ready.
-func TestEndedInsertTellsNothing(t *testing.T) {
+func TestCanceledInsertDoesNotChangeReadiness(t *testing.T) {
 	d := openFilled(t, 0)
 	d.options.Logger = slog.New(slog.DiscardHandler)
 	for _, lastErr := range []error{nil, io.EOF} {

@@ -78,7 +78,7 @@ func TestQueriesForRareTopics(t *testing.T) {
 }
 
 // A query's cost must not grow with the archive, with or without planner statistics.
-func TestQueryCostsItsPage(t *testing.T) {
+func TestQueryCostDoesNotGrowWithArchive(t *testing.T) {
 	for name, prepare := range map[string]string{"without statistics": "", "with statistics": "ANALYZE messages"} {
 		t.Run(name, func(t *testing.T) {
 			if prepare == "" {

@@ -34,7 +34,7 @@ func openFilled(t *testing.T, n int) *Database {
 }
 
 // These selections must use an index. Listing keys or sizes must read only the index.
-func TestPlans(t *testing.T) {
+func TestQueryPlansUseIndexes(t *testing.T) {
 	d := openFilled(t, 5000)
 	key := &message.Key{Timestamp: 2500}
 	for name, c := range map[string]struct {
@@ -82,7 +82,7 @@ func plan(t *testing.T, d *Database, query string, args ...any) string {
 }
 
 // The pools must limit their connections, and set the application name and timeouts.
-func TestConnections(t *testing.T) {
+func TestPoolLimitsAndConnectionSettings(t *testing.T) {
 	d := openFilled(t, 1)
 	if w, r := d.writePool.Config().MaxConns, d.queryPool.Config().MaxConns; w != 1 || r != DefaultReaders {
 		t.Errorf("%d and %d connections, want 1 and %d", w, r, DefaultReaders)

@@ -37,7 +37,7 @@ func mustAppend(t *testing.T, d *Dir, segment int64) {
 }
 
 // Sync fsyncs each segment's directory entry once, even if another Dir created it, and retries after a failure.
-func TestNamesAreSynchronised(t *testing.T) {
+func TestSyncFsyncsDirectoryEntries(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	var syncErr error
 	first, _ := dirCountingSyncs(t, path, &syncErr)
@@ -66,7 +66,7 @@ func TestNamesAreSynchronised(t *testing.T) {
 }
 
 // Sync must not report success while a concurrent Sync is still fsyncing the folder, since that fsync may fail.
-func TestNamesAreWaitedFor(t *testing.T) {
+func TestSyncWaitsForConcurrentFolderFsync(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	begun, syncErrs := make(chan bool), make(chan error)
 	d := New(path)
@@ -100,7 +100,7 @@ func TestNamesAreWaitedFor(t *testing.T) {
 }
 
 // The first Append fsyncs the new folder's parent, so a missing folder is never the result of a power loss.
-func TestFolderIsNamedAtOnce(t *testing.T) {
+func TestFirstAppendFsyncsParentFolder(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	d := New(path)
 	synced := ""
@@ -111,7 +111,7 @@ func TestFolderIsNamedAtOnce(t *testing.T) {
 }
 
 // Sync also fsyncs the parent of an existing folder: the process that created it may have been killed before doing so.
-func TestFolderOfAnotherIsNamed(t *testing.T) {
+func TestSyncFsyncsParentOfExistingFolder(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	if err := os.Mkdir(path, 0o755); err != nil {
 		t.Fatal(err)

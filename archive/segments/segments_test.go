@@ -103,7 +103,7 @@ func TestEveryByteIsChecked(t *testing.T) {
 	}
 }
 
-func TestPlacesThatNothingWasAppendedTo(t *testing.T) {
+func TestPlacesOutOfRange(t *testing.T) {
 	d, _, _ := filledDir(t)
 	for _, p := range []segments.Place{
 		{Segment: 2, Length: 1},
@@ -124,7 +124,7 @@ func TestPlacesThatNothingWasAppendedTo(t *testing.T) {
 	}
 }
 
-func TestClosed(t *testing.T) {
+func TestAppendAfterCloseFails(t *testing.T) {
 	d, _, places := filledDir(t)
 	for range 2 {
 		if err := d.Close(); err != nil {

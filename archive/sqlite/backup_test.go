@@ -118,7 +118,7 @@ func TestBackupUnderLoad(t *testing.T) {
 }
 
 // If a Delete removes segments or frees payloads before Backup has copied them, the copy lacks only the deleted rows.
-func TestBackupBesideDeletions(t *testing.T) {
+func TestBackupDuringDeletions(t *testing.T) {
 	name, to := filepath.Join(t.TempDir(), "archive.db"), filepath.Join(t.TempDir(), "copy.db")
 	d := openFile(t, tinyLimits, name)
 	rows := tinyRows(30)

@@ -13,7 +13,7 @@ import (
 
 // After a failed write, the page cache may hold payloads that are not on the disk. So Open must drop a segment from the
 // cache before it verifies the latest payloads. The test checks the first payload, which Open does not reread.
-func TestOpenReadsTheDisk(t *testing.T) {
+func TestOpenDropsSegmentFromPageCache(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	rows := []archive.Row{archivetest.Numbered(1, 1, 4<<20), archivetest.Numbered(2, 2, 10_000)}
 	d := openFile(t, Options{}, name)
@@ -52,7 +52,7 @@ func requireUncached(t *testing.T, file, name string) {
 
 // Open must also drop the WAL from the page cache. The test keeps the archive open, because otherwise
 // SQLite would read the whole WAL back in.
-func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
+func TestOpenDropsWALFromPageCache(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{Interval: time.Hour}, name)
 	if err := d.Checkpoint(t.Context()); err != nil {

@@ -117,7 +117,7 @@ func TestSegmentsAreDropped(t *testing.T) {
 
 // The append offset never moves back, even if all rows are deleted. Otherwise new payloads would lie in the range that
 // is recorded as fsynced, and Open would not verify them after a power loss.
-func TestTheEndOfPayloadsStays(t *testing.T) {
+func TestAppendOffsetNeverMovesBack(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1}, name)
 	rows := tinyRows(6)
@@ -176,7 +176,7 @@ func TestOrphansAreRemoved(t *testing.T) {
 }
 
 // If an empty segment cannot be removed, the next Delete fails and deletes nothing. It works once the cause is gone.
-func TestSegmentThatStays(t *testing.T) {
+func TestDeleteFailsIfSegmentCannotBeRemoved(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, tinyLimits, name)
 	rows := tinyRows(8)
@@ -199,7 +199,7 @@ func TestSegmentThatStays(t *testing.T) {
 }
 
 // A segment is removed only after the WAL is fsynced. Otherwise a power loss could bring back rows without payloads.
-func TestLogThatIsNotSynchronisedKeepsSegments(t *testing.T) {
+func TestSegmentsAreKeptUntilWALIsFsynced(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, tinyLimits, name)
 	rows := tinyRows(8)
@@ -279,7 +279,7 @@ func (h hookedStore) Read(at segments.Place) ([]byte, error) {
 
 // If a payload is missing, Select looks up whether its row was deleted. If that look-up fails, Select must return the
 // error, and not report damage.
-func TestNoDamageWithoutLooking(t *testing.T) {
+func TestFailedLookupIsNotReportedAsDamage(t *testing.T) {
 	d := openFile(t, tinyLimits, filepath.Join(t.TempDir(), "archive.db"))
 	rows := tinyRows(30)
 	mustInsert(t, d, rows)
@@ -332,7 +332,7 @@ func TestRowsDeletedUnderAReader(t *testing.T) {
 }
 
 // Select retries if a row is deleted while it reads. It must return Limit rows even after maxSelectAttempts.
-func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
+func TestSelectContinuesPastDeletedRows(t *testing.T) {
 	for _, name := range []string{Memory, "file"} {
 		for _, descending := range []bool{false, true} {
 			if name != Memory {
@@ -434,7 +434,7 @@ func TestTwoHandlesDelete(t *testing.T) {
 }
 
 // A database in memory releases a deleted row's payload, even if its segment holds others.
-func TestDeletedPayloadIsFree(t *testing.T) {
+func TestDeletedPayloadIsFreedInMemory(t *testing.T) {
 	d := openFile(t, Options{}, Memory)
 	rows := []archive.Row{archivetest.Numbered(1, 1, 50_000), archivetest.Numbered(2, 2, 50_000)}
 	deleted, kept := weak.Make(&rows[0].Message.Payload[0]), weak.Make(&rows[1].Message.Payload[0])

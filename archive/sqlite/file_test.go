@@ -155,7 +155,7 @@ func readAll(t *testing.T, d *sqlite.Database, times int) {
 	}
 }
 
-func TestOpenedAtTheSameTime(t *testing.T) {
+func TestConcurrentOpens(t *testing.T) {
 	t.Parallel()
 	for range 3 {
 		name := filepath.Join(t.TempDir(), "archive.db")
@@ -183,7 +183,7 @@ func TestOpenedAtTheSameTime(t *testing.T) {
 }
 
 // Breaking out of archive.Keys must leave no query open, which would keep Close from removing the WAL.
-func TestLogEndsWithItsLastHandle(t *testing.T) {
+func TestLastCloseRemovesWAL(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := open(t, name)
 	insert(t, d, rows(0, 10))

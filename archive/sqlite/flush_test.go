@@ -204,7 +204,7 @@ func TestLogIsBounded(t *testing.T) {
 }
 
 // Checkpoint must wait for another connection's checkpoint, because SQLite itself does not.
-func TestCheckpointBesideAnother(t *testing.T) {
+func TestCheckpointWaitsForAnotherCheckpoint(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d, other := openFile(t, Options{inlineBytes: 1}, name), openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, tinyRows(1))
@@ -263,7 +263,7 @@ func TestFlushInParts(t *testing.T) {
 }
 
 // A background fsync starts after every partBytes of payloads, unless they are inline or SyncEach has fsynced them.
-func TestWhatIsSynchronisedInParts(t *testing.T) {
+func TestBackgroundFsyncAfterPartBytes(t *testing.T) {
 	for name, c := range map[string]struct {
 		o    Options
 		want bool // true if no background fsync should start

@@ -37,7 +37,7 @@ func oldestFirst(n int, timestamp func(i int) int64) []int {
 
 // With clock skew, deletes reach the second segment before the first is quite empty. The deleted byte ranges (gaps) of
 // the first must merge, so that punching a single hole in its file frees them.
-func TestTwoClocksNeedOneHole(t *testing.T) {
+func TestGapsMergeDespiteClockSkew(t *testing.T) {
 	const size, perSegment = 6000, 2000
 	var g gaps
 	for _, i := range oldestFirst(2*perSegment, func(i int) int64 { return twoClocks(i, 200) })[:perSegment+1] {
@@ -84,7 +84,7 @@ func TestHolesEndAtStoredPayloads(t *testing.T) {
 }
 
 // The gaps of a removed segment are forgotten. They would take memory, and count as bytes still to be freed.
-func TestGapsGoWithTheirSegment(t *testing.T) {
+func TestGapsOfRemovedSegmentAreForgotten(t *testing.T) {
 	d := openFile(t, tinyLimits, newName(t))
 	rows := tinyRows(8) // bytes per segment: 8+9+10, 11+12, 13+14, 15
 	mustInsert(t, d, rows)
@@ -145,7 +145,7 @@ func TestOneDeletePunchesFewHoles(t *testing.T) {
 
 // Every 20th message stays, so no segment can be removed. The blocks of the others must be freed, even if clock skew
 // puts adjacent payloads into different Deletes.
-func TestBlocksAreFreedWithTwoClocks(t *testing.T) {
+func TestBlocksAreFreedDespiteClockSkew(t *testing.T) {
 	skipWithoutHoles(t)
 	skipIfShort(t)
 	const size, perSegment, n = 5000, 40, 600

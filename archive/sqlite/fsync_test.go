@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-func TestFsyncLeavesNothingDue(t *testing.T) {
+func TestFsyncClearsPendingBytes(t *testing.T) {
 	d, err := Options{Interval: time.Hour}.Open(t.Context(), filepath.Join(t.TempDir(), "archive.db"))
 	if err != nil {
 		t.Fatal(err)

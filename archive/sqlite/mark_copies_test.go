@@ -60,7 +60,7 @@ func TestCopyOfARunningNode(t *testing.T) {
 }
 
 // VACUUM INTO renumbers pages, so Open must refuse its copy with the source's WAL, even if nothing was written since.
-func TestVacuumedCopyBesideTheSameLog(t *testing.T) {
+func TestVacuumedCopyWithSourceWALIsRefused(t *testing.T) {
 	live, copied := newName(t), newName(t)
 	d := openFile(t, Options{}, live)
 	insertInline(t, d, 0, 5)

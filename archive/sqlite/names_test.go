@@ -21,7 +21,7 @@ func mustLink(t *testing.T, target, link string) {
 }
 
 // All paths and links to a file lead to the same payload folder, even after the working directory changes.
-func TestNamesOfOneFile(t *testing.T) {
+func TestAllPathsToAFileShareItsPayloads(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	if err := os.Mkdir("real", 0o755); err != nil {
@@ -57,7 +57,7 @@ func TestNamesOfOneFile(t *testing.T) {
 	}
 }
 
-func TestNamesThatLeadNowhere(t *testing.T) {
+func TestOpenRefusesUnresolvablePaths(t *testing.T) {
 	dir := t.TempDir()
 	mustLink(t, "loop.db", filepath.Join(dir, "loop.db"))
 	mustLink(t, "missing/archive.db", filepath.Join(dir, "missing.db"))

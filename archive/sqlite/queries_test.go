@@ -118,7 +118,7 @@ func TestCancelAmidRows(t *testing.T) {
 
 // The WAL stays bounded although queries always overlap, as with a few busy clients. SQLite alone would
 // never restart it.
-func TestLogBesideOverlappingQueries(t *testing.T) {
+func TestWALStaysBoundedWithOverlappingQueries(t *testing.T) {
 	t.Parallel()
 	const limit = 256 << 10
 	d := openFile(t, Options{logBytes: limit, checkpointBytes: limit / 2, Interval: time.Hour}, newName(t))
@@ -142,7 +142,7 @@ func TestLogBesideOverlappingQueries(t *testing.T) {
 }
 
 // Checkpoint does not wait for a running query. The rest of the WAL is moved into the file when the query ends.
-func TestCheckpointBesideQuery(t *testing.T) {
+func TestCheckpointDoesNotWaitForQuery(t *testing.T) {
 	t.Parallel()
 	d := openFile(t, Options{}, newName(t))
 	must(t, d.Checkpoint(t.Context()))

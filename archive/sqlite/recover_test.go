@@ -12,7 +12,7 @@ import (
 )
 
 // A power loss may remove a new segment that was never fsynced. Its rows are lost, but the archive stays usable.
-func TestBegunSegmentThatIsGone(t *testing.T) {
+func TestLossOfUnsyncedSegment(t *testing.T) {
 	rows := tinyRows(8) // payloads of 8 to 11 bytes are inline; 12+13 in segment 1, 14+15 in segment 2
 	for title, c := range map[string]struct {
 		gone string

@@ -236,7 +236,7 @@ func TestRestoreKilled(t *testing.T) {
 }
 
 // Backup must fail if Restore replaces the archive meanwhile: it could copy the old rows and the new payloads.
-func TestBackupBesideRestore(t *testing.T) {
+func TestBackupDuringRestore(t *testing.T) {
 	t.Parallel()
 	file, backup := crashedWithBackup(t)
 	replaced := false

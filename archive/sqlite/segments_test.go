@@ -269,7 +269,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 }
 
 // Open does not verify fsynced payloads, which a crash cannot damage. Select reports damage to them.
-func TestDamageOfTheDiskIsTold(t *testing.T) {
+func TestSelectReportsDamageToFsyncedPayloads(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	rows := tinyRows(2)
 	d := openFile(t, Options{inlineBytes: 1}, name)
@@ -317,7 +317,7 @@ func TestRolledBackPayloadsAreWrittenOver(t *testing.T) {
 	}
 }
 
-func TestSegmentsEnd(t *testing.T) {
+func TestSegmentsRollOverAtSizeLimit(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 30}, name)
 	rows := tinyRows(8) // bytes per segment: 8+9+10+11, 12+13+14, 15
@@ -349,7 +349,7 @@ func TestRowsStayInTheOrderOfPlaces(t *testing.T) {
 	}
 }
 
-func TestCheckpointLeavesNothingToDo(t *testing.T) {
+func TestCheckpointEmptiesWALAndSyncsPayloads(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, tinyRows(3))

@@ -63,7 +63,7 @@ func (w *busyWriter) finish() {
 
 // An insert arrives at each row that a query reads, and must get the connection at once. The query still returns what
 // was stored when it began. The test yields the CPU at each row, so t.Parallel would make it slow.
-func TestInsertsBesideQueryInMemory(t *testing.T) {
+func TestInsertsDuringQueryInMemory(t *testing.T) {
 	const stored, maxPages = 2000, 100
 	d, model := openFile(t, Options{}, Memory), archive.NewMemory()
 	topictest.Fill(t, 0, stored, d, model)

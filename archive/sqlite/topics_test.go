@@ -15,7 +15,7 @@ import (
 )
 
 // The number of database pages that a query reads must not grow with the archive.
-func TestQueryCostsItsPage(t *testing.T) {
+func TestQueryCostDoesNotGrowWithArchive(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	d := openFile(t, Options{}, newName(t))
