@@ -236,7 +236,7 @@ func countLeaves(t *tree) (n int) {
 
 // Leaves must not waste memory. Ascending inserts fill them completely, deleting most keys merges them, and deleting
 // all keys leaves no branch.
-func TestLeavesAreUsed(t *testing.T) {
+func TestLeavesWasteNoMemory(t *testing.T) {
 	var s Set
 	const n = 2 * maxChildren * maxLeafKeys
 	model := make(map[message.Key]bool)
@@ -268,7 +268,7 @@ func TestLeavesAreUsed(t *testing.T) {
 }
 
 // Keys that are inserted in descending order, just after the end of a full leaf, must not each get a new leaf.
-func TestDescendingBehindAFullLeaf(t *testing.T) {
+func TestDescendingInsertsAfterAFullLeaf(t *testing.T) {
 	var s Set
 	model := make(map[message.Key]bool)
 	insert := func(k message.Key) {
@@ -289,7 +289,7 @@ func TestDescendingBehindAFullLeaf(t *testing.T) {
 
 // An inner tree node ignores its first child's lower bound (tree.low), so that child can hold smaller keys. When a
 // merge gives the child a left sibling, the bound must be corrected, or lookups would miss those keys.
-func TestJoinedBranches(t *testing.T) {
+func TestMergedBranchesKeepTheirKeys(t *testing.T) {
 	var s Set
 	model := make(map[message.Key]bool)
 	for i := range 2 * maxChildren * maxLeafKeys {
@@ -334,7 +334,7 @@ func TestKeysWhileTheBodyChangesTheSet(t *testing.T) {
 }
 
 // While goroutines insert and delete other keys, Keys yields each untouched key once and in order.
-func TestKeysBesideChange(t *testing.T) {
+func TestKeysDuringConcurrentWrites(t *testing.T) {
 	const stay = 2000
 	var s Set
 	for i := range stay {

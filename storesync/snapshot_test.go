@@ -13,7 +13,7 @@ import (
 )
 
 // A snapshot that is taken and read during concurrent writes shows one state of the set, and never changes.
-func TestSnapshotsBesideChange(t *testing.T) {
+func TestSnapshotsDuringConcurrentWrites(t *testing.T) {
 	const window = 4000
 	var s Set
 	for i := range window {
@@ -104,7 +104,7 @@ func TestIndexOutsideASnapshot(t *testing.T) {
 	}
 }
 
-func TestKeysEndEarly(t *testing.T) {
+func TestKeysStopsAtBreak(t *testing.T) {
 	keys := randomKeys(1000)
 	s := setOf(keys)
 	for _, n := range []int{1, maxLeafKeys, maxLeafKeys + 1, 700} {
@@ -128,7 +128,7 @@ func allocatedBytes(f func()) float64 {
 
 // Ascending inserts allocate little more than the 40 bytes of each key, which also bounds the set's memory. An insert
 // after a snapshot copies only a few tree nodes.
-func TestMemory(t *testing.T) {
+func TestInsertsUseLittleMemory(t *testing.T) {
 	const n = 200_000
 	keys := randomKeys(n)
 	var s *Set

@@ -55,7 +55,7 @@ func TestSnapshotOfTopics(t *testing.T) {
 }
 
 // A key is in the set once, with the first topic that it was given.
-func TestTopicOfAKey(t *testing.T) {
+func TestKeyKeepsItsFirstTopic(t *testing.T) {
 	var s Set
 	keys := randomKeys(4)
 	s.Insert(keys[0])

@@ -99,7 +99,7 @@ func TestEmptyRanges(t *testing.T) {
 
 // Both sides must index a message by the timestamp that it carries. If one side used the time of receipt, every session
 // would exchange the same ids again, although both sets hold them.
-func TestOwnTimestamps(t *testing.T) {
+func TestSidesMustIndexByMessageTimestamp(t *testing.T) {
 	a, b := numbered(0, 300), numbered(100, 300)
 	s := reconcile(t, vector(t, a), vector(t, b), Limits{}, Limits{})
 	a, b = transfer(a, b, s.Need, Item{}), transfer(b, a, s.Have, Item{})

@@ -68,7 +68,7 @@ func TestLimits(t *testing.T) {
 }
 
 // Each side accepts Limits.Rounds frames and then fails, so a peer cannot keep a session going for ever.
-func TestRounds(t *testing.T) {
+func TestRoundsAreLimited(t *testing.T) {
 	const limit = 10
 	v := vector(t, numbered(0, 40))
 	i, r := newSides(t, v, v, Limits{Rounds: limit}, Limits{Rounds: limit})

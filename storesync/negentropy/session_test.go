@@ -225,7 +225,7 @@ func TestOrderOfCalls(t *testing.T) {
 }
 
 // After an error, each further Step returns the same error.
-func TestErrorStays(t *testing.T) {
+func TestStepErrorIsSticky(t *testing.T) {
 	v := vector(t, nil)
 	i, r := newSides(t, v, v, Limits{}, Limits{})
 	good, err := i.Start()

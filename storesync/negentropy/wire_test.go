@@ -75,7 +75,7 @@ func TestMalformed(t *testing.T) {
 }
 
 // The number of ids that a frame claims is checked before any allocation, or a tiny frame could exhaust memory.
-func TestClaimsAllocateNothing(t *testing.T) {
+func TestClaimedIDCountAllocatesNothing(t *testing.T) {
 	v := vector(t, nil)
 	for _, n := range []uint64{1 << 21, 1 << 40, math.MaxUint64} {
 		frame := appendVarint([]byte{versionByte, 0, 0, byte(modeIDList)}, n)

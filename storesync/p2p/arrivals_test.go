@@ -12,7 +12,7 @@ import (
 )
 
 // A peer that connects gets catch-up sessions, on a schedule that depends on each session's result.
-func TestArrivals(t *testing.T) {
+func TestConnectingPeerGetsCatchUpSessions(t *testing.T) {
 	const second = time.Second
 	for name, c := range map[string]struct {
 		session func(a *arrivals) sessionResult
@@ -73,7 +73,7 @@ func TestPeersTakeTurns(t *testing.T) {
 
 // One call of runRound sends all messages to an empty peer that never initiates a session, even if runRound first picks
 // a peer with no topic in common.
-func TestRoundFillsPeer(t *testing.T) {
+func TestRoundSendsAllMessagesToEmptyPeer(t *testing.T) {
 	a := start(t, storeOf(0, 50).join(topic), Options{})
 	empty := start(t, newStore().join(topic), Options{Ask: 10})
 	p2ptest.Connect(t, a.host, empty.host)

@@ -28,7 +28,7 @@ import (
 
 // If the responder breaks the protocol, the session ends with an error that names the violation. The fault is counted,
 // the peer is shunned (banned for ShunTime), and no unrequested message is accepted.
-func TestHostileAnswers(t *testing.T) {
+func TestHostileResponder(t *testing.T) {
 	have := storeOf(0, 5)
 	unwanted := map[string]bool{"another message": true, "unasked message": true, "same hash, other time": true}
 	for name, c := range map[string]struct {
@@ -158,7 +158,7 @@ func answerHello(t *testing.T, w *wire) {
 }
 
 // An initiator that breaks the protocol is counted and shunned too, and the offending message is not accepted.
-func TestHostileBegins(t *testing.T) {
+func TestHostileInitiator(t *testing.T) {
 	for name, c := range map[string]struct {
 		play  func(w *wire)
 		fault bool
@@ -427,7 +427,7 @@ func TestSilentSessions(t *testing.T) {
 }
 
 // One IP address cannot take all session slots, however many peer ids it uses.
-func TestSessionsAreShared(t *testing.T) {
+func TestOneAddressCannotTakeAllSessions(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		b := start(t, newStore(), Options{Sessions: 2})
 		crowded, other := net.IPv4(192, 0, 2, 1), net.IPv4(192, 0, 2, 2)
@@ -490,7 +490,7 @@ func TestDrippingSessions(t *testing.T) {
 }
 
 // A peer cannot flood the log, whatever it asks for and however often a session with it fails.
-func TestWarningsAreSummedUp(t *testing.T) {
+func TestWarningsDoNotFloodTheLog(t *testing.T) {
 	var log bytes.Buffer
 	n := start(t, newStore(), Options{
 		Logger: slog.New(slog.NewTextHandler(&log, nil)),
@@ -554,7 +554,7 @@ func TestServesNoLargerThanAsked(t *testing.T) {
 }
 
 // ServeMessages also counts lookups that find nothing, or a peer could cause any number of store queries.
-func TestLooksForNoMoreThanServed(t *testing.T) {
+func TestServeLimitIncludesMissingMessages(t *testing.T) {
 	b, h := start(t, newStore(), Options{ServeMessages: 100}), newHostile(t)
 	w, _ := h.open(b)
 	greet(t, w)

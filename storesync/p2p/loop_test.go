@@ -48,7 +48,7 @@ func TestLoop(t *testing.T) {
 }
 
 // Without an Interval, the loop begins no session.
-func TestLoopAnswersOnly(t *testing.T) {
+func TestLoopBeginsNoSessionWithoutInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := pipeSyncer(t, newStore(), Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
@@ -98,7 +98,7 @@ func TestRunSyncs(t *testing.T) {
 
 // A round alternates between peers, so a slow peer that always has more messages cannot starve the others. The round
 // ends once no peer has further messages that the store accepts.
-func TestRowOfSessions(t *testing.T) {
+func TestRoundAlternatesBetweenPeers(t *testing.T) {
 	a := start(t, newStore(), Options{Ask: 1, Batch: 1})
 	slow, other, invalid := start(t, storeOf(0, 30), Options{}), start(t, storeOf(100, 103), Options{}), start(t, storeOf(200, 203), Options{})
 	for _, n := range []*node{slow, other, invalid} {

@@ -104,7 +104,7 @@ func TestOldMessagesConverge(t *testing.T) {
 
 // Old messages that one side has refused are not fetched again when the refusals expire, even while retention deletes
 // the oldest messages. They are fetched again after that side calls Reconsider or restarts.
-func TestOldRefusalsRest(t *testing.T) {
+func TestOldRefusedMessagesAreNotRefetched(t *testing.T) {
 	for refuser := range sides {
 		for name, forgetRefusals := range map[string]func(p *pair){
 			"reconsiders": func(p *pair) { p.syncers[refuser].Reconsider() },

@@ -53,7 +53,7 @@ func TestTopicDoesNotKeepItsFrame(t *testing.T) {
 }
 
 // A store may return the same slice of topics each time, so a session must not sort it in place.
-func TestSessionLeavesTheStoresTopics(t *testing.T) {
+func TestSessionDoesNotModifyTheStoresTopics(t *testing.T) {
 	want := []string{"c", "b", "a"}
 	topics, shown := slices.Clone(want), slices.Clone(want)
 	p := newPair(t, newStore().join(topics...), newStore(), Options{})
@@ -65,7 +65,7 @@ func TestSessionLeavesTheStoresTopics(t *testing.T) {
 }
 
 // scope.shared must not filter in place: the session still needs the full list of the store's topics.
-func TestSharedLeavesItsArgument(t *testing.T) {
+func TestSharedDoesNotModifyItsArgument(t *testing.T) {
 	topics := []string{"a", "b"}
 	if got := newScope(0, mark{}, []string{"b"}).shared(topics); !slices.Equal(got, []string{"b"}) || !slices.Equal(topics, []string{"a", "b"}) {
 		t.Errorf("shared %q, and the argument has become %q", got, topics)
@@ -73,7 +73,7 @@ func TestSharedLeavesItsArgument(t *testing.T) {
 }
 
 // Options.Peers may return the same slice each time. If choosePeer changed it, peers would lose their turn.
-func TestChoosingLeavesTheCallersPeers(t *testing.T) {
+func TestChoosePeerDoesNotModifyTheCallersPeers(t *testing.T) {
 	want := []peer.ID{"a", "b", "c"}
 	peers := slices.Clone(want)
 	s := pipeSyncer(t, newStore(), Options{Peers: func() []peer.ID { return peers }})

@@ -59,7 +59,7 @@ func TestSweep(t *testing.T) {
 }
 
 // A message with an old timestamp still reaches the peer if it is stored after a sweep has finished.
-func TestSweepBeginsAgain(t *testing.T) {
+func TestOldMessageStoredAfterSweepIsSynced(t *testing.T) {
 	mine, old := newStore().join("both"), newStore().fill("other", 0, 100)
 	p := newPair(t, mine, old, Options{Refusals: 20, Batch: 1})
 	for i := range 2 {
@@ -95,7 +95,7 @@ func TestEarlierReleaseIsRefilled(t *testing.T) {
 
 // Store.Shown limits the topics that are offered to a peer that does not send its own. The sync must finish even if
 // that peer already holds many messages on a topic that Shown hides.
-func TestShown(t *testing.T) {
+func TestShownLimitsOfferedTopics(t *testing.T) {
 	for _, held := range []int{0, 3000} {
 		mine := newStore().join("both", "hidden").fill("hidden", 0, 3000).fill("both", 4000, 4005)
 		old := newStore().fill("hidden", 0, held).fill("both", 4005, 4010)
