@@ -99,7 +99,7 @@ func TestDriveDeliversEverythingWithinTheWindow(t *testing.T) {
 	})
 }
 
-func TestDriveRefusesWhatIsNotOnceAndUnaltered(t *testing.T) {
+func TestDriveRefusesLostRepeatedOrUnknownMessages(t *testing.T) {
 	for name, c := range map[string]struct {
 		deliveries []int // the message numbers to deliver in place of message 3
 		lost       []string
@@ -140,7 +140,7 @@ func delayWithStall(i int) time.Duration {
 
 // If the receiver stalls for 1 s, an open loop (fixed send rate) must report high latencies. A closed loop (rate 0)
 // waits for deliveries before it sends more, and so hides the stall (coordinated omission).
-func TestStallShows(t *testing.T) {
+func TestStallShowsInOpenLoopLatency(t *testing.T) {
 	const messages = 4000
 	for _, rate := range []float64{1000, 0} {
 		withFakeTime(t, messages, func(t *testing.T, s *stubTarget) {
@@ -168,7 +168,7 @@ func TestStallShows(t *testing.T) {
 
 // A blocked Publish delays later sends. The delay must show in the latency from the scheduled send time (dueToApp), but
 // not in the latency from the actual send (sentToApp).
-func TestBlockedPublishShows(t *testing.T) {
+func TestBlockedPublishShowsInScheduledLatency(t *testing.T) {
 	const messages = 4000
 	withFakeTime(t, messages, func(t *testing.T, s *stubTarget) {
 		s.onPublish = func(i int) error { <-time.After(delayWithStall(i) - 100*time.Microsecond); return nil }
@@ -188,7 +188,7 @@ func TestBlockedPublishShows(t *testing.T) {
 }
 
 // At a low rate, the driver must not mistake the pause between two messages for a stall.
-func TestOpenLoopWaitsForWhatIsNotDue(t *testing.T) {
+func TestOpenLoopPauseIsNotAStall(t *testing.T) {
 	withFakeTime(t, 3, func(t *testing.T, s *stubTarget) {
 		d, start := newDriver(s, 3, 1), time.Now()
 		d.rate = 0.01 // one message every 100 s, which is longer than stallTimeout
@@ -201,7 +201,7 @@ func TestOpenLoopWaitsForWhatIsNotDue(t *testing.T) {
 	})
 }
 
-func TestDriveEnds(t *testing.T) {
+func TestDriveEndsOnFailureOrCancellation(t *testing.T) {
 	refused := errors.New("refused")
 	for name, c := range map[string]struct {
 		fail func(s *stubTarget, cancel func())

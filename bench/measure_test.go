@@ -39,7 +39,7 @@ func TestMessageTimeIsPerMessage(t *testing.T) {
 	}
 }
 
-func TestCountingRunNamesAWriter(t *testing.T) {
+func TestCountingRunNamesWhoModifiedAMessage(t *testing.T) {
 	o := tinyOptions(Micro, "zerocopy")
 	o.CheckSharing = CountsOptions().CheckSharing
 	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }
@@ -61,7 +61,7 @@ func TestRecycledWorkloadIsTheSame(t *testing.T) {
 
 // Modifying a message's shared wire bytes must invalidate the run, even if another Target wraps the built-in one. The
 // test uses the relay's baseline path, where no check but Options.CheckSharing can detect the change.
-func TestWrappedTargetReportsAWriter(t *testing.T) {
+func TestWrappedTargetReportsModifiedMessage(t *testing.T) {
 	o := tinyOptions(Micro, "baseline")
 	o.CheckSharing = true
 	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }

@@ -24,7 +24,7 @@ import (
 
 // More peers or topics must not add encodes or copies on the publisher A or the receiver B. The extra peers, to which B
 // forwards, must do no more work than B.
-func TestPeersAreNotEncodedFor(t *testing.T) {
+func TestMorePeersAddNoEncodesOrCopies(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	o := smallOptions()
 	for _, peers := range []int{0, 1, 16} {
@@ -93,7 +93,7 @@ func TestSeveralTopics(t *testing.T) {
 	}
 }
 
-func TestRawTellsWhyItDidNotStart(t *testing.T) {
+func TestRawReportsStartError(t *testing.T) {
 	raw := NewRaw(NodeOptions{Base: node.Options{Relay: relay.Options{ValidateWorkers: -1}}})
 	if err := raw.Start(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "gossipsub") {
 		t.Errorf("got %v, want what keeps gossipsub from starting", err)
@@ -102,7 +102,7 @@ func TestRawTellsWhyItDidNotStart(t *testing.T) {
 
 // A deliveryTracker must report a message once, when the receiver (node 0) and all its peers have it, in any order. The
 // report has the time of the last arrival.
-func TestGathering(t *testing.T) {
+func TestDeliveryTrackerWaitsForAllPeers(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 0, 2}} {
 		g := newDeliveryTracker(2, 2)
 		arrive := func(step, node int) {
@@ -210,7 +210,7 @@ func TestCheckNodes(t *testing.T) {
 }
 
 // A lost push to a light client must appear in Losses while the run is still going, and make the run invalid.
-func TestLostPushIsTold(t *testing.T) {
+func TestLostPushIsReported(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	m := NewMacro(NodeOptions{Path: relay.PathZerocopy, Archive: "memory", LightPeers: 2, Logger: slog.New(slog.DiscardHandler)}).(*nodesTarget)
 	defer m.Close()

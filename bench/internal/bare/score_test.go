@@ -20,7 +20,7 @@ import (
 )
 
 // If a peer announces a message (IHAVE) and never sends it, Losses must report the peer's penalty within PenaltyTime.
-func TestBrokenPromise(t *testing.T) {
+func TestPenaltyForUnansweredIWantIsReported(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		topic := "t"
 		n, err := Start(t.Context(), "N1", "", Options{
