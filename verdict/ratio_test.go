@@ -59,7 +59,7 @@ func TestJudgeRatios(t *testing.T) {
 
 // Ratios pair run i of one series with run i of the other. A pair with an invalid run is dropped, and the exit code
 // becomes ExitUnusable.
-func TestRatiosAreOfEachRun(t *testing.T) {
+func TestRatiosPairRunsByNumber(t *testing.T) {
 	r := ratioRecord(8)
 	r.Runs[0].Unusable = "lost a message"
 	ratios := JudgeRatios(r, []Ratio{{Name: "slow / fast", Metric: CPUTime, Of: Series{"macro", "slow"}, By: Series{"macro", "fast"}}})

@@ -72,7 +72,7 @@ func TestTracedMessages(t *testing.T) {
 // In trace format 1, the number of messages is inferred from the buffers seen. A frame and the message inside it are
 // two buffers at the same source lines, and must count as one message. In "heartbeat", sampling missed a buffer that is
 // decoded many times. Those decodes must not count as more messages.
-func TestTracedForms(t *testing.T) {
+func TestTracedFrameAndItsMessageCountAsOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		lines    []string
 		messages int

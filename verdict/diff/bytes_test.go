@@ -35,7 +35,7 @@ func TestBytesAndVanishedMetrics(t *testing.T) {
 	}
 }
 
-func TestPublishedRowsMeetBaseline(t *testing.T) {
+func TestPublishedRowsAreComparedWithBaselinePath(t *testing.T) {
 	published := readFile(t, "testdata/logos-step1.csv")
 	for _, name := range []string{"schema2.json", "schema2.lock", "bench.csv", "bench.txt"} {
 		ours := readFile(t, "../testdata/"+name)

@@ -22,7 +22,7 @@ func driftingPairs(random *rand.Rand, factor float64) (before, after verdict.Rec
 	return before, after
 }
 
-func TestPairsDecideFivePercent(t *testing.T) {
+func TestPairedRunsDetectFivePercentSlowdown(t *testing.T) {
 	const trials = 100
 	random := rand.New(rand.NewPCG(5, 6))
 	paired, unpaired, alarms := 0, 0, 0

@@ -100,7 +100,7 @@ func TestJSONReadsBack(t *testing.T) {
 }
 
 // Names and failure reasons come from input files. They must not become Markdown markup or split a CSV row.
-func TestForeignNames(t *testing.T) {
+func TestInputNamesAreEscaped(t *testing.T) {
 	before, after := benchData(t), benchData(t)
 	after.Runs[0].Unusable = "a|b <script>\n# c, \"d\""
 	const site = `<script>a,"b"`

@@ -256,7 +256,7 @@ const noRise = `limits:
 
 // A valid record must pass the budget that Init writes for it, and must pass noRise with itself as the base. One more
 // event per message, anywhere, must fail both.
-func TestOwnBudget(t *testing.T) {
+func TestRecordPassesItsInitBudget(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		run := verdict.Record{Settings: map[string]string{"workload": "a: b", "window": strings.Repeat("too long for a line ", 9) + "\u202e", "rate": strings.Repeat("a b", 99)}}
 		series := rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) verdict.Series {

@@ -119,7 +119,7 @@ func TestRatchetedLimitNoticesALargerCopy(t *testing.T) {
 	}
 }
 
-func TestRatchetLeavesASharedTracedAlone(t *testing.T) {
+func TestRatchetSkipsTracedSharedByYAMLAlias(t *testing.T) {
 	for _, limits := range []string{
 		"{metric: decodes/msg, traced: &t {count: 2, steady: 2, bytes: 4000, size: 2000}}, {metric: copies/msg, traced: *t}",
 		"&l {metric: decodes/msg, traced: {count: 2, steady: 2, bytes: 4000, size: 2000}}, {<<: *l, metric: copies/msg}",
@@ -140,7 +140,7 @@ func TestUnknownFieldOfTraced(t *testing.T) {
 }
 
 // Parse must refuse other bounds beside "traced", because Judge would silently ignore them.
-func TestTracedStandsAlone(t *testing.T) {
+func TestTracedWithOtherBoundsIsRefused(t *testing.T) {
 	const limit = "limits: [{metric: copies/msg, traced: {count: 2, steady: 2, bytes: 8000, size: 4000}"
 	for _, bound := range []string{"", ", min: 1", ", max: 1", ", equal: 1", ", change: 0%"} {
 		if _, err := Parse("budget.yaml", []byte(limit+bound+"}]")); (err == nil) != (bound == "") {

@@ -37,7 +37,7 @@ func sustained() Sustained {
 }
 
 // The published results must be valid, and writing them back must reproduce their files, so that no field is lost.
-func TestPublished(t *testing.T) {
+func TestPublishedResultsAreValidAndRoundTrip(t *testing.T) {
 	published := Published()
 	for _, b := range published.Baseline {
 		if problems := b.Problems(); problems != nil {

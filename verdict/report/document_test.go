@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-func TestInputStaysText(t *testing.T) {
+func TestInputIsEscaped(t *testing.T) {
 	const input = "# a\x1b[2J\u202e __b__\n# injected"
 	p := benchPage(t)
 	p.Run.Environment["cpu"], p.Run.Environment["log level"], p.Run.Runs[0].Unusable = input, input, input

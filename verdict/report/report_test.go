@@ -209,7 +209,7 @@ func TestCauseIsOneEntry(t *testing.T) {
 }
 
 // An improvement must be listed as a note, and not among the causes of a failure.
-func TestBetterIsNoCause(t *testing.T) {
+func TestImprovementIsNotACauseOfFailure(t *testing.T) {
 	p := regression()
 	p.Diff.Causes[0].Better, p.Diff.Rises = true, nil
 	if a := newAnswer(p); len(a.Causes) != 0 || a.Notes[0].Text != p.Diff.Causes[0].Sentence {
@@ -243,7 +243,7 @@ func TestHeading(t *testing.T) {
 }
 
 // A chart must show n/a, and not 0, for a path that was not counted.
-func TestUnknownIsNoZero(t *testing.T) {
+func TestUncountedPathIsNotShownAsZero(t *testing.T) {
 	r := record(false)
 	for i := range r.Runs {
 		r.Runs[i].Counted = nil
@@ -278,7 +278,7 @@ func TestSegmentsThatChanged(t *testing.T) {
 
 // Names in the input must not inject HTML: a page has only the template's elements, and loads nothing.
 // Its headings must skip no level.
-func TestPages(t *testing.T) {
+func TestPagesAreSelfContainedAndEscapeInput(t *testing.T) {
 	template := make(map[string]bool)
 	for _, tag := range regexp.MustCompile(`<([a-z0-9]+)`).FindAllStringSubmatch(traceText+pageText, -1) {
 		template[tag[1]] = true
@@ -374,7 +374,7 @@ func TestPicturesAreLabelled(t *testing.T) {
 	}
 }
 
-func TestErrors(t *testing.T) {
+func TestWriteErrorsAreReturned(t *testing.T) {
 	if err := WritePictures(filepath.Join(t.TempDir(), "missing"), Page{Run: record(false)}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a missing folder gives %v", err)
 	}

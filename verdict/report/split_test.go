@@ -23,7 +23,7 @@ func meshRecord(micros map[string]float64) (r verdict.Record) {
 	return r
 }
 
-func TestSplitOfADelivery(t *testing.T) {
+func TestChartSplitsOutTheCostOfDuplicates(t *testing.T) {
 	t.Parallel()
 	// The chart shows mesh time minus line-topology time as the cost of duplicates. Noise can make that negative, as
 	// for zerocopy here, but no bar may get a negative width.
