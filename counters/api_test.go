@@ -13,7 +13,7 @@ import (
 
 // on.go (built with the tag msgpathcounters) and off.go (built without it) must export the same identifiers, signatures
 // and documentation. The compiler sees only one file at a time, so they could drift apart unnoticed (golang/go#74142).
-func TestOneAPI(t *testing.T) {
+func TestBothBuildsExportTheSameAPI(t *testing.T) {
 	on, off := exportedAPI(t, "on.go"), exportedAPI(t, "off.go")
 	if len(off) < 10 {
 		t.Fatalf("off.go exports only %q", slices.Sorted(maps.Keys(off)))

@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 )
 
-func TestNoSize(t *testing.T) {
+func TestSetAndSiteHaveZeroSize(t *testing.T) {
 	type node struct {
 		counters.Set
 		counters.Site

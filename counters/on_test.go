@@ -78,7 +78,7 @@ func TestNewSiteBound(t *testing.T) {
 	})
 }
 
-func TestSizes(t *testing.T) {
+func TestSizesOfSetAndSite(t *testing.T) {
 	if got := unsafe.Sizeof(Set{}); got != unsafe.Sizeof(uintptr(0)) {
 		t.Errorf("a Set is %d bytes, want one word", got)
 	}
