@@ -39,7 +39,7 @@ func begun(t *testing.T) *selftest {
 
 // Every judge notices each harm to an outcome, one more event of each kind, and minds no
 // harmless change. All of the work and the compiled mutants take minutes: make selftest.
-func TestJudgesNotice(t *testing.T) {
+func TestJudgesDetectMutantsAndPassHarmlessChanges(t *testing.T) {
 	testutil.Slow(t)
 	s := begun(t)
 	limits, err := s.limitMutants()
