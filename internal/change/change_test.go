@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-const shop = `
+const shopArchive = `
 -- go.mod --
 module example.org/shop
 
@@ -51,7 +51,7 @@ package other
 
 func TestWhatAChangeReaches(t *testing.T) {
 	dir := t.TempDir()
-	if err := txtar.Write(txtar.Parse([]byte(shop)), dir); err != nil {
+	if err := txtar.Write(txtar.Parse([]byte(shopArchive)), dir); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("GOWORK", "off")
@@ -62,8 +62,8 @@ func TestWhatAChangeReaches(t *testing.T) {
 	defer head.Close()
 
 	for _, tt := range []struct {
-		file, is, was string // the base has the text was in place of is
-		want          string
+		file, inHead, inBase string // the base is the working tree with inBase in place of inHead
+		want                 string
 	}{
 		{"README", "", "words", "other files"},
 		{"wire/wire_plan9.go", "package wire", "package wire // words", "other files"},
@@ -79,7 +79,7 @@ func TestWhatAChangeReaches(t *testing.T) {
 		name := filepath.Join(head.Dir, tt.file)
 		text, _ := os.ReadFile(name)
 		old := filepath.Join(t.TempDir(), filepath.Base(name))
-		if err := os.WriteFile(old, []byte(strings.Replace(string(text), tt.is, tt.was, 1)), 0o600); err != nil {
+		if err := os.WriteFile(old, []byte(strings.Replace(string(text), tt.inHead, tt.inBase, 1)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		base, err := head.Base(t.Context(), gotree.Overlay{name: old})
@@ -97,7 +97,7 @@ func TestWhatAChangeReaches(t *testing.T) {
 		}
 		maps.DeleteFunc(facts, func(_ string, holds bool) bool { return !holds })
 		if got := strings.Join(slices.Sorted(maps.Keys(facts)), ", "); got != tt.want {
-			t.Errorf("%s with %q for %q: got %q, want %q", tt.file, tt.is, tt.was, got, tt.want)
+			t.Errorf("%s with %q for %q: got %q, want %q", tt.file, tt.inHead, tt.inBase, got, tt.want)
 		}
 	}
 }

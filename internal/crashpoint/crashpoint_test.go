@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestPass runs itself as a process that passes a point three times.
+// TestPass runs itself in a child process, which passes a crash point three times.
 func TestPass(t *testing.T) {
 	if os.Getenv(Variable) != "" {
 		for range 3 {
@@ -17,15 +17,15 @@ func TestPass(t *testing.T) {
 		}
 		return
 	}
-	for point, killed := range map[string]bool{
+	for point, wantKilled := range map[string]bool{
 		"test.point:1": Enabled, "test.point:3": Enabled, "test.point:4": false, "test.nowhere:1": false,
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestPass$")
 		cmd.Env = append(os.Environ(), Variable+"="+point)
 		err := cmd.Run()
 		exit, _ := errors.AsType[*exec.ExitError](err)
-		if got := exit != nil && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL; got != killed || !killed && err != nil {
-			t.Errorf("%s: killed %v, want %v; %v", point, got, killed, err)
+		if got := exit != nil && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL; got != wantKilled || !wantKilled && err != nil {
+			t.Errorf("%s: killed %v, want %v; %v", point, got, wantKilled, err)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A lock has series that a run has only on request. A run without any of a kind is no failure,
-// and one that lacks only some is.
+// A lock file may list optional series, such as those with +waku or +line. A run may lack all optional series of one
+// kind, but it fails if it lacks only some of them.
 func TestSeriesThatRunOnRequest(t *testing.T) {
 	const plain, waku, line = "macro zerocopy", "macro zerocopy+waku", "mesh zerocopy+line"
 	all := []string{plain, waku, "macro raw+waku", line, "mesh raw+line"}
@@ -47,7 +47,7 @@ func TestSeriesThatRunOnRequest(t *testing.T) {
 	}
 }
 
-// A call site whose work has ceased has no sample, which is no lost metric.
+// A call site that no longer does any work has no sample. That must not count as a missing metric.
 func TestSharesOfSitesAreNotRequired(t *testing.T) {
 	series := verdict.Series{Scenario: "mesh", Path: "zerocopy"}
 	r := verdict.Record{Samples: []verdict.Sample{

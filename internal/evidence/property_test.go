@@ -67,9 +67,11 @@ func (t table) csv() string {
 	return text + "\n"
 }
 
-// randomPair returns a result, and one in which a column of one benchmark has doubled: in one
-// run, or in all if everyRun is set.
-func randomPair(random *rand.Rand, columns []string, roles map[string]int, everyRun bool) (before, after table, column int) {
+// randomPair returns a random table, and a copy in which one column of one benchmark has doubled: in one run, or in
+// all if everyRun is set. roleFactors lists the roles that get rows, each with a multiplier for its values.
+func randomPair(
+	random *rand.Rand, columns []string, roleFactors map[string]int, everyRun bool,
+) (before, after table, column int) {
 	before.columns = columns
 	runs := 1 + random.IntN(2)
 	for n := range 2 + random.IntN(2) {
@@ -78,9 +80,9 @@ func randomPair(random *rand.Rand, columns []string, roles map[string]int, every
 			for _, role := range []string{"", "all", "publisher", "receiver"} {
 				r := row{name: fmt.Sprint("Case", n), role: role, run: run}
 				for _, v := range values {
-					r.cells = append(r.cells, (v+1)*roles[role])
+					r.cells = append(r.cells, (v+1)*roleFactors[role])
 				}
-				if roles[role] > 0 {
+				if roleFactors[role] > 0 {
 					before.rows = append(before.rows, r)
 				}
 			}
@@ -96,26 +98,26 @@ func randomPair(random *rand.Rand, columns []string, roles map[string]int, every
 	return before, after, column
 }
 
-// damaged returns t once for every deletion and renaming of a benchmark, row, column or cell.
-func damaged(t table) (all []table) {
+// damagedTables returns copies of t, each with one benchmark, row, column or cell deleted or renamed.
+func damagedTables(t table) (all []table) {
 	add := func(change func(*table)) {
 		c := t.clone()
 		change(&c)
 		all = append(all, c)
 	}
-	for i, at := range t.rows {
+	for i, current := range t.rows {
 		add(func(c *table) { c.rows = slices.Delete(c.rows, i, i+1) })
 		add(func(c *table) { c.rows[i].name += "X" })
 		for j := range t.columns {
 			add(func(c *table) { c.rows[i].cells[j] = -1 })
 		}
-		if i > 0 && t.rows[i-1].name == at.name {
+		if i > 0 && t.rows[i-1].name == current.name {
 			continue
 		}
-		add(func(c *table) { c.rows = slices.DeleteFunc(c.rows, func(r row) bool { return r.name == at.name }) })
+		add(func(c *table) { c.rows = slices.DeleteFunc(c.rows, func(r row) bool { return r.name == current.name }) })
 		add(func(c *table) {
 			for k, r := range c.rows {
-				c.rows[k].name = strings.Replace(r.name, at.name, "Other", 1)
+				c.rows[k].name = strings.Replace(r.name, current.name, "Other", 1)
 			}
 		})
 	}
@@ -138,9 +140,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// verdicts returns the exit codes of diff, of a budget of changes and, with ownBudget, of the
-// budget that gate init writes.
-func verdicts(before verdict.Record, ownBudget bool) func(verdict.Record) []int {
+// exitCodesAgainst returns a function that judges a record against before. The exit codes are from diff, from a budget
+// that allows no rise and, if ownBudget is set, from the budget that gate init writes for before.
+func exitCodesAgainst(before verdict.Record, ownBudget bool) func(verdict.Record) []int {
 	const noRise = "limits: [{metric: [decodes/msg, hashes/msg, decoded bytes/msg, hashed bytes/msg], change: 0%}]"
 	change, own := must(gate.Parse("change", []byte(noRise))), must(gate.Parse("own", must(gate.Init(before))))
 	return func(after verdict.Record) []int {
@@ -174,20 +176,20 @@ func TestDamageNeverMakesAFailurePass(t *testing.T) {
 			for seed := range seeds {
 				everyRun := seed%2 == 0
 				before, after, column := randomPair(rand.New(rand.NewPCG(seed, 23)), format.columns, format.roles, everyRun)
-				// A first budget limits no bytes, and cannot know how many runs there were.
-				exits := verdicts(must(read(before)), everyRun && column < 2)
-				same, worse := exits(must(read(before))), exits(must(read(after)))
+				// The budget from gate init limits no bytes (columns 2 and 3), and cannot notice a deleted run.
+				exitCodes := exitCodesAgainst(must(read(before)), everyRun && column < 2)
+				same, worse := exitCodes(must(read(before))), exitCodes(must(read(after)))
 				if slices.Max(same) != verdict.ExitOK || slices.Min(worse) != verdict.ExitFailed || slices.Max(worse) != verdict.ExitFailed {
 					t.Fatalf("seed %d: exit codes %v without the regression and %v with it", seed, same, worse)
 				}
-				for _, d := range damaged(after) {
+				for _, d := range damagedTables(after) {
 					record, err := read(d)
 					if err != nil {
 						refused++
 						continue
 					}
 					judged++
-					if codes := exits(record); slices.Contains(codes, verdict.ExitOK) {
+					if codes := exitCodes(record); slices.Contains(codes, verdict.ExitOK) {
 						t.Fatalf("seed %d: exit codes %v for\n%s\nagainst\n%s", seed, codes, format.write(d), format.write(before))
 					}
 				}

@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// sized returns a record of that many series, each of which decodes count times at each site.
-func sized(series, sites int, count float64) (r verdict.Record) {
+// recordOfSize returns a record with the given numbers of series and sites, and count decodes at each site.
+func recordOfSize(series, sites int, count float64) (r verdict.Record) {
 	for i := range series {
 		s := verdict.Series{Scenario: fmt.Sprint("Case", i)}
 		r.Runs = append(r.Runs, verdict.Run{Series: s, Number: 1, Counted: []string{"decode"}, Nodes: []verdict.Node{{Name: "A", Role: verdict.RoleAll}}})
@@ -37,7 +37,7 @@ func sized(series, sites int, count float64) (r verdict.Record) {
 func BenchmarkScale(b *testing.B) {
 	testutil.Slow(b)
 	for _, size := range [][2]int{{2000, 1}, {20000, 1}, {1, 2000}, {1, 20000}} {
-		before, after := sized(size[0], size[1], 1), sized(size[0], size[1], 2)
+		before, after := recordOfSize(size[0], size[1], 1), recordOfSize(size[0], size[1], 2)
 		run := func(name string, do func() error) {
 			b.Run(fmt.Sprintf("%s/rows=%d/sites=%d", name, size[0], size[1]), func(b *testing.B) {
 				for b.Loop() {
@@ -61,7 +61,7 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-// BenchmarkScaleOneSeries has the same goal for rows that all belong to one series.
+// BenchmarkScaleOneSeries has the same goal as BenchmarkScale, for rows that all belong to one series.
 func BenchmarkScaleOneSeries(b *testing.B) {
 	testutil.Slow(b)
 	for name, line := range map[string]string{

@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-func stored(write func(io.Writer, verdict.Record) error, r verdict.Record) string {
+func serialized(write func(io.Writer, verdict.Record) error, r verdict.Record) string {
 	var text strings.Builder
 	return must(&text, write(&text, r)).String()
 }
@@ -38,7 +38,8 @@ func relayRecord(runs int) verdict.Record {
 	return r
 }
 
-// damagedLines deletes and renames each match of word: in one line, and in all lines.
+// damagedLines returns damaged copies of text. Each match of word is deleted, misspelt or replaced by n/a, both in one
+// place and everywhere. A further copy lacks all lines that contain the match.
 func damagedLines(text string, word *regexp.Regexp) (all []string) {
 	lines := strings.SplitAfter(text, "\n")
 	for _, at := range word.FindAllStringIndex(text, -1) {
@@ -65,21 +66,21 @@ func TestDamagedJSONAndLocksNeverPass(t *testing.T) {
 			return r
 		}
 		var files []string
-		for _, text := range damagedLines(stored(verdict.WriteJSON, worse(2)), jsonWord) {
+		for _, text := range damagedLines(serialized(verdict.WriteJSON, worse(2)), jsonWord) {
 			if text = trailingComma.ReplaceAllString(text, "$1"); json.Valid([]byte(text)) {
 				files = append(files, text)
 			}
 		}
-		lock := stored(verdict.WriteLock, worse(1))
+		lock := serialized(verdict.WriteLock, worse(1))
 		for _, text := range damagedLines(lock, lockWord) {
-			// A series that keeps only some of its lines is a valid lock of better code.
+			// Skip locks in which a series keeps only some of its 4 lines: they validly describe less work.
 			if kept := min(strings.Count(text, "case0 zerocopy"), strings.Count(text, "case1 zerocopy")); kept == 0 || kept == 4 {
 				files = append(files, text)
 			}
 		}
-		for _, before := range []verdict.Record{relayRecord(1), parsed(stored(verdict.WriteLock, relayRecord(1)))} {
-			exits, judged := verdicts(before, false), 0
-			if codes := exits(relayRecord(2)); slices.Max(codes) != verdict.ExitOK {
+		for _, before := range []verdict.Record{relayRecord(1), parsed(serialized(verdict.WriteLock, relayRecord(1)))} {
+			exitCodes, judged := exitCodesAgainst(before, false), 0
+			if codes := exitCodes(relayRecord(2)); slices.Max(codes) != verdict.ExitOK {
 				t.Fatalf("exit codes %v without a regression", codes)
 			}
 			for _, text := range files {
@@ -88,7 +89,7 @@ func TestDamagedJSONAndLocksNeverPass(t *testing.T) {
 					continue
 				}
 				judged++
-				if codes := exits(after); slices.Contains(codes, verdict.ExitOK) {
+				if codes := exitCodes(after); slices.Contains(codes, verdict.ExitOK) {
 					t.Fatalf("seed %d: exit codes %v for\n%s", seed, codes, text)
 				}
 			}
@@ -103,7 +104,8 @@ func TestLockEscapesFreeText(t *testing.T) {
 	const text = "x\x1b[2J\ncase0 zerocopy B relay.in copy 9.000 n/a"
 	r := relayRecord(1)
 	r.Settings, r.Sites = map[string]string{"workload": text}, append(r.Sites, text)
-	if lock := stored(verdict.WriteLock, r); strings.Contains(lock, "\x1b") || len(parsed(lock).Facts) != len(r.Facts) {
+	if lock := serialized(verdict.WriteLock, r); strings.Contains(lock, "\x1b") ||
+		len(parsed(lock).Facts) != len(r.Facts) {
 		t.Errorf("text was not escaped: %q", lock)
 	}
 }

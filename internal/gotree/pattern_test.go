@@ -4,8 +4,8 @@ import "testing"
 
 func TestPattern(t *testing.T) {
 	for _, tt := range []struct {
-		text, within string // of BenchmarkDecode
-		selects      bool   // BenchmarkDecode/big_one
+		text, benchFlag string // benchFlag is the -bench value that runs BenchmarkDecode, limited to text
+		selects         bool   // whether text selects BenchmarkDecode/big_one
 	}{
 		{"", "^BenchmarkDecode$", true},
 		{"Dec", "^BenchmarkDecode$", true},
@@ -21,8 +21,8 @@ func TestPattern(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if within, selects := p.benchFlag([]string{"BenchmarkDecode"}), p.Selects("BenchmarkDecode/big_one"); within != tt.within || selects != tt.selects {
-			t.Errorf("%q: got %q and %v, want %q and %v", tt.text, within, selects, tt.within, tt.selects)
+		if benchFlag, selects := p.benchFlag([]string{"BenchmarkDecode"}), p.Selects("BenchmarkDecode/big_one"); benchFlag != tt.benchFlag || selects != tt.selects {
+			t.Errorf("%q: got %q and %v, want %q and %v", tt.text, benchFlag, selects, tt.benchFlag, tt.selects)
 		}
 	}
 	if got, want := Exactly("BenchmarkA/size=1.5(x)"), `^BenchmarkA$/^size=1\.5\(x\)$`; got != want {

@@ -11,7 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-const module = `
+const moduleArchive = `
 -- go.mod --
 module example.org/m
 
@@ -57,7 +57,7 @@ func BenchmarkHangs(b *testing.B) { <-time.After(time.Hour) }
 
 func TestRun(t *testing.T) {
 	dir := t.TempDir()
-	if err := txtar.Write(txtar.Parse([]byte(module)), dir); err != nil {
+	if err := txtar.Write(txtar.Parse([]byte(moduleArchive)), dir); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("GOWORK", "off")

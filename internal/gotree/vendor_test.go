@@ -9,25 +9,25 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-// sides writes the directories base and head of an archive, and returns the working tree and what undoes it.
-// A file in the directory both is unchanged.
-func sides(t *testing.T, archive string) (*Tree, Overlay) {
+// writeSides extracts an archive whose files are under base/ (before a change), head/ (after it) or both/ (unchanged).
+// It returns the working tree, and the overlay that turns it into the base.
+func writeSides(t *testing.T, archive string) (*Tree, Overlay) {
 	t.Helper()
 	root, err := RealPath(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, undo := txtar.Parse([]byte(archive)), make(Overlay)
+	files, baseOverlay := txtar.Parse([]byte(archive)), make(Overlay)
 	for i, file := range files.Files {
 		side, name, _ := strings.Cut(file.Name, "/")
 		inHead := filepath.Join(root, "head", name)
-		switch _, isKnown := undo[inHead]; {
+		switch _, isKnown := baseOverlay[inHead]; {
 		case side == "both":
 			files.Files[i].Name = "head/" + name
 		case side == "base":
-			undo[inHead] = filepath.Join(root, file.Name)
+			baseOverlay[inHead] = filepath.Join(root, file.Name)
 		case !isKnown:
-			undo[inHead] = ""
+			baseOverlay[inHead] = ""
 		}
 	}
 	if err := txtar.Write(files, root); err != nil {
@@ -38,10 +38,11 @@ func sides(t *testing.T, archive string) (*Tree, Overlay) {
 		t.Fatal(err)
 	}
 	t.Cleanup(head.Close)
-	return head, undo
+	return head, baseOverlay
 }
 
-// The change upgrades a vendored module, which drops a package, and removes another. The base's vendor has a patch.
+// In vendored, the change upgrades the module lib, which loses a package, and removes the module gone. The base's
+// vendored copy of lib is patched.
 const vendored = `
 -- base/go.mod --
 module example.org/shop
@@ -125,7 +126,7 @@ func TestName(*testing.T) { println(lib.Name) }
 
 func TestBaseComesFromItsOwnVendor(t *testing.T) {
 	const workspace = "-- both/go.work --\ngo 1.24\n\nuse .\n\nreplace example.org/same => example.org/fork v1.0.1\n"
-	for _, tt := range []struct{ name, header, more, flags string }{
+	for _, tt := range []struct{ name, header, extraFiles, flags string }{
 		{"module", "", "", ""},
 		{"explicit flag", "", "", "-mod=vendor"},
 		{"workspace", "## workspace\n", workspace, ""},
@@ -134,8 +135,8 @@ func TestBaseComesFromItsOwnVendor(t *testing.T) {
 			t.Setenv("GOPROXY", "off")
 			t.Setenv("GOWORK", "")
 			t.Setenv("GOFLAGS", tt.flags)
-			head, undo := sides(t, strings.ReplaceAll(vendored, "HEADER", tt.header)+tt.more)
-			base, err := head.Base(t.Context(), undo)
+			head, baseOverlay := writeSides(t, strings.ReplaceAll(vendored, "HEADER", tt.header)+tt.extraFiles)
+			base, err := head.Base(t.Context(), baseOverlay)
 			if err != nil || base.Broken != nil {
 				t.Fatalf("got %v and the base %+v", err, base)
 			}
@@ -143,9 +144,11 @@ func TestBaseComesFromItsOwnVendor(t *testing.T) {
 			if m := base.Packages["example.org/lib"].Module; m.Source() != "v1.0.0" || m.GoVersion != "1.21" || m.IsLocal() {
 				t.Errorf("the base has %+v, want the release v1.0.0 for Go 1.21", m)
 			}
-			was, is := base.Packages["example.org/same"], head.Packages["example.org/same"]
-			if was.Dir != is.Dir || was.Module.Source() != is.Module.Source() || was.Module.GoVersion != is.Module.GoVersion {
-				t.Errorf("an unchanged module is %+v in %s, and was %+v in %s", is.Module, is.Dir, was.Module, was.Dir)
+			inBase, inHead := base.Packages["example.org/same"], head.Packages["example.org/same"]
+			if inBase.Dir != inHead.Dir || inBase.Module.Source() != inHead.Module.Source() ||
+				inBase.Module.GoVersion != inHead.Module.GoVersion {
+				t.Errorf("an unchanged module is %+v in %s, and was %+v in %s",
+					inHead.Module, inHead.Dir, inBase.Module, inBase.Dir)
 			}
 
 			binary, err := base.Build(t.Context(), Build{Package: "example.org/shop"})

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-const withData = `
+const testdataArchive = `
 -- both/go.mod --
 module example.org/shop
 -- both/wire/wire.go --
@@ -42,16 +42,16 @@ same
 `
 
 func TestViewHasTheFilesOfTheBase(t *testing.T) {
-	head, undo := sides(t, withData)
+	head, baseOverlay := writeSides(t, testdataArchive)
 	dir := filepath.Join(head.Dir, "wire")
 	if err := os.Symlink("../schemas", filepath.Join(dir, "linked")); err != nil {
 		t.Skip(err)
 	}
-	base, err := head.Base(t.Context(), undo)
+	base, err := head.Base(t.Context(), baseOverlay)
 	if err != nil {
 		t.Fatal(err)
 	}
-	view, err := base.View(head.Dir, dir, slices.Collect(maps.Keys(undo)))
+	view, err := base.View(head.Dir, dir, slices.Collect(maps.Keys(baseOverlay)))
 	if err != nil {
 		t.Fatal(err)
 	}

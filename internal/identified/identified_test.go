@@ -18,27 +18,27 @@ func TestAwait(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	const late = "/test/late"
-	// A protocol of which identify is not told is missing from its snapshot.
-	h.Mux().AddHandler(late, nil)
-	named, err := advertisedProtocols(h)
-	if err != nil || len(named) == 0 {
-		t.Fatalf("identified protocols: %q, %v", named, err)
+	const lateProtocol = "/test/late"
+	// Adding a handler directly to the muxer does not notify identify, so its snapshot lacks the protocol.
+	h.Mux().AddHandler(lateProtocol, nil)
+	advertised, err := advertisedProtocols(h)
+	if err != nil || len(advertised) == 0 {
+		t.Fatalf("identified protocols: %q, %v", advertised, err)
 	}
-	brief, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	shortCtx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if err = Await(brief, h); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	if err = Await(shortCtx, h); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
-	if named, _ = advertisedProtocols(h); err == nil && !slices.Contains(named, late) {
-		t.Fatalf("the wait ended while the response has only %q", named)
+	if advertised, _ = advertisedProtocols(h); err == nil && !slices.Contains(advertised, lateProtocol) {
+		t.Fatalf("the wait ended while the response has only %q", advertised)
 	}
 
-	h.SetStreamHandler(late, func(s network.Stream) { _ = s.Reset() })
+	h.SetStreamHandler(lateProtocol, func(s network.Stream) { _ = s.Reset() })
 	if err := Await(t.Context(), h); err != nil {
 		t.Fatal(err)
 	}
-	if named, _ = advertisedProtocols(h); !slices.Contains(named, late) {
-		t.Errorf("the response has %q, want %s too", named, late)
+	if advertised, _ = advertisedProtocols(h); !slices.Contains(advertised, lateProtocol) {
+		t.Errorf("the response has %q, want %s too", advertised, lateProtocol)
 	}
 }

@@ -12,15 +12,15 @@ import (
 func TestWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w lifecycle.Warning
-		lines := make(map[int]int)
+		timesByCall := make(map[int]int)
 		for i := range 500 { // 25 s
 			if times := w.Due(); times > 0 {
-				lines[i] = times
+				timesByCall[i] = times
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		if want := map[int]int{0: 1, 200: 200, 400: 200}; !maps.Equal(lines, want) {
-			t.Errorf("lines were due at %v, want %v", lines, want)
+		if want := map[int]int{0: 1, 200: 200, 400: 200}; !maps.Equal(timesByCall, want) {
+			t.Errorf("lines were due at %v, want %v", timesByCall, want)
 		}
 	})
 }

@@ -9,8 +9,8 @@ import (
 
 func TestError(t *testing.T) {
 	errs := []error{io.EOF, nil}
-	bad := Reporter(&errs, "node: options")
-	bad(At("Listen", 2), "%q requires %s and %s: %w", "TLS", Field("TLS"), Field("Other"), io.ErrClosedPipe)
+	report := Reporter(&errs, "node: options")
+	report(At("Listen", 2), "%q requires %s and %s: %w", "TLS", Field("TLS"), Field("Other"), io.ErrClosedPipe)
 	err := errors.Join(append(errs, fmt.Errorf("Retention: %w", Errorf("archive", "Age", "is negative")))...)
 
 	all := All(err)

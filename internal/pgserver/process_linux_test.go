@@ -9,10 +9,10 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// A server runs in the folder and on the processors that it was given.
+// A server runs in Options.Folder, and on as many processors as Options.CPUs says.
 func TestOptions(t *testing.T) {
 	postgrestest.Require(t)
-	folder := shareable(t)
+	folder := worldReadableDir(t)
 	s, err := pgserver.Options{Folder: folder, CPUs: 1}.Launch(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -15,11 +15,11 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// launcher makes the test binary launch a server, say where, and wait.
-const launcher = "MSGPATH_TEST_LAUNCHER"
+// launcherEnv is the environment variable that makes TestLauncher start a server, print its URL and block.
+const launcherEnv = "MSGPATH_TEST_LAUNCHER"
 
 func TestLauncher(t *testing.T) {
-	if os.Getenv(launcher) == "" {
+	if os.Getenv(launcherEnv) == "" {
 		t.Skip("is run by TestServerDiesWithProcess")
 	}
 	fmt.Println("url", postgrestest.Start(t).URL())
@@ -32,13 +32,13 @@ func TestServerDiesWithProcess(t *testing.T) {
 		t.Skip("only Linux tells a process that its parent died")
 	}
 	postgrestest.Require(t)
-	binary := exec.Command(os.Args[0], "-test.run=^TestLauncher$")
-	binary.Env = append(os.Environ(), launcher+"=1", "TMPDIR="+shareable(t))
-	out, err := binary.StdoutPipe()
+	child := exec.Command(os.Args[0], "-test.run=^TestLauncher$")
+	child.Env = append(os.Environ(), launcherEnv+"=1", "TMPDIR="+worldReadableDir(t))
+	out, err := child.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := binary.Start(); err != nil {
+	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
 	url := ""
@@ -47,16 +47,16 @@ func TestServerDiesWithProcess(t *testing.T) {
 	}
 	conn := connect(t, url)
 	if sockets := conn.Config().Host; strings.HasPrefix(sockets, "/tmp/msgpath-") {
-		defer os.RemoveAll(sockets) // the killed process cannot
+		defer os.RemoveAll(sockets) // the killed child cannot clean up
 	}
-	if err := binary.Process.Kill(); err != nil {
+	if err := child.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = binary.Wait() // killed
+	_ = child.Wait() // killed
 	done := make(chan error, 1)
 	go func() { _, err := conn.WaitForNotification(t.Context()); done <- err }()
 	select {
-	case <-done: // the connection ended, as nobody else can end it
+	case <-done: // only the server's exit can have ended the connection
 	case <-time.After(time.Minute):
 		t.Fatal("the server runs on")
 	}
@@ -65,8 +65,8 @@ func TestServerDiesWithProcess(t *testing.T) {
 	}
 }
 
-// shareable returns a folder for a server that another process leaves behind.
-func shareable(t *testing.T) string {
+// worldReadableDir returns a temporary folder for a server, which may run as another user.
+func worldReadableDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "msgpath-launcher-")
 	if err != nil {

@@ -28,8 +28,8 @@ func connect(t *testing.T, url string) *pgx.Conn {
 	return conn
 }
 
-// keep makes a table in the database at url.
-func keep(t *testing.T, url string) {
+// createTable creates the table "kept" in the database at url. It fails the test if the table exists.
+func createTable(t *testing.T, url string) {
 	t.Helper()
 	if _, err := connect(t, url).Exec(t.Context(), "CREATE TABLE kept AS SELECT 7 AS n"); err != nil {
 		t.Fatal(err)
@@ -48,10 +48,11 @@ func requireDataIn(t *testing.T, url, parent string) {
 	}
 }
 
-// Only the socket leaves a long TMPDIR, because a benchmark measures the disk that has the data.
+// If TMPDIR is too long for a socket's path, only the socket moves elsewhere. The data stays in TMPDIR, because a
+// benchmark measures that disk.
 func TestLongTMPDIR(t *testing.T) {
 	postgrestest.Require(t)
-	long := filepath.Join(shareable(t), strings.Repeat("x", 100))
+	long := filepath.Join(worldReadableDir(t), strings.Repeat("x", 100))
 	if err := errors.Join(os.Mkdir(long, 0o700), os.Chmod(long, 0o755)); err != nil { // with any umask
 		t.Fatal(err)
 	}
@@ -75,35 +76,35 @@ func TestLongTMPDIR(t *testing.T) {
 
 func TestDatabasesAreApart(t *testing.T) {
 	a, b := postgrestest.Database(t), postgrestest.Database(t)
-	keep(t, a)
-	keep(t, b)
+	createTable(t, a)
+	createTable(t, b)
 }
 
-// A server from a template has nothing of what the first has stored since.
+// The second server is copied from the template without initdb, and lacks the table that the first one created.
 func TestTemplate(t *testing.T) {
 	postgrestest.Require(t)
 	o := postgrestest.Options{Template: filepath.Join(t.TempDir(), "template")}
-	var systems [2]int64
-	for i := range systems {
+	var systemIDs [2]int64
+	for i := range systemIDs {
 		s, err := o.Launch(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		keep(t, s.URL())
-		if err := connect(t, s.URL()).QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&systems[i]); err != nil {
+		createTable(t, s.URL())
+		if err := connect(t, s.URL()).QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&systemIDs[i]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if systems[0] != systems[1] {
+	if systemIDs[0] != systemIDs[1] {
 		t.Error("initdb has run twice")
 	}
 }
 
-// What was committed is there after each way of ending.
+// Committed data survives both Stop and Kill.
 func TestRestart(t *testing.T) {
 	s := postgrestest.Start(t)
-	keep(t, s.URL())
+	createTable(t, s.URL())
 	for name, end := range map[string]func() error{"stop": s.Stop, "kill": s.Kill} {
 		if err := end(); err != nil {
 			t.Fatalf("%s: %v", name, err)

@@ -12,27 +12,30 @@ import (
 	"time"
 )
 
-const pseudo = "v0.0.0-20200101000000-0123456789ab"
+const pseudoVersion = "v0.0.0-20200101000000-0123456789ab"
 
 func TestLocate(t *testing.T) {
-	checkout, built := t.TempDir(), time.Now().Add(time.Hour)
+	checkout, builtAt := t.TempDir(), time.Now().Add(time.Hour)
 	if err := os.WriteFile(filepath.Join(checkout, "go.mod"), []byte("module "+modulePath), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
 		name, version, sum, dir string
-		built                   time.Time // zero: before the checkout's last change
+		builtAt                 time.Time // zero: before the checkout's last change
 		want                    string    // the source, or the end of the error
 	}{
-		{"go install", pseudo, "h1:x", checkout, built, modulePath + "@" + pseudo},
-		{"release archive", "v1.2.3", "", modulePath, built, modulePath + "@v1.2.3"},
-		{"checkout", pseudo, "", checkout, built, checkout},
-		{"checkout without a version", "(devel)", "", checkout, built, checkout},
-		{"changed checkout", pseudo, "", checkout, time.Time{}, modulePath + "@" + pseudo},
-		{"changed dirty checkout", pseudo + "+dirty", "", checkout, time.Time{}, "go.mod has changed since it was built"},
-		{"deleted checkout", "(devel)", "", t.TempDir(), built, "its checkout cannot be found"},
+		{"go install", pseudoVersion, "h1:x", checkout, builtAt, modulePath + "@" + pseudoVersion},
+		{"release archive", "v1.2.3", "", modulePath, builtAt, modulePath + "@v1.2.3"},
+		{"checkout", pseudoVersion, "", checkout, builtAt, checkout},
+		{"checkout without a version", "(devel)", "", checkout, builtAt, checkout},
+		{"changed checkout", pseudoVersion, "", checkout, time.Time{}, modulePath + "@" + pseudoVersion},
+		{
+			"changed dirty checkout", pseudoVersion + "+dirty", "", checkout, time.Time{},
+			"go.mod has changed since it was built",
+		},
+		{"deleted checkout", "(devel)", "", t.TempDir(), builtAt, "its checkout cannot be found"},
 	} {
-		source, err := locate(&debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: tt.version, Sum: tt.sum}}, tt.dir, tt.built)
+		source, err := locate(&debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: tt.version, Sum: tt.sum}}, tt.dir, tt.builtAt)
 		got := source.String()
 		if err != nil {
 			got = err.Error()
@@ -55,8 +58,8 @@ func TestInherited(t *testing.T) {
 func TestBuildWithoutSource(t *testing.T) {
 	t.Setenv("GOPROXY", "off")
 	t.Setenv("GONOPROXY", "none")
-	err := Source{version: pseudo}.Build(t.Context(), "cmd/msgpath", "", filepath.Join(t.TempDir(), "msgpath"))
-	for _, want := range []string{"cannot download " + modulePath + "@" + pseudo, "GOPROXY=off"} {
+	err := Source{version: pseudoVersion}.Build(t.Context(), "cmd/msgpath", "", filepath.Join(t.TempDir(), "msgpath"))
+	for _, want := range []string{"cannot download " + modulePath + "@" + pseudoVersion, "GOPROXY=off"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -65,14 +68,14 @@ func TestBuildWithoutSource(t *testing.T) {
 
 func TestCache(t *testing.T) {
 	cache := t.TempDir()
-	builds := func(key int, failure error) (built bool) {
+	builds := func(key int, buildErr error) (built bool) {
 		t.Helper()
 		_, err := cachedProgram(cache, strconv.Itoa(key), func(output string) error {
 			built = true
-			return errors.Join(os.WriteFile(output, nil, 0o600), failure)
+			return errors.Join(os.WriteFile(output, nil, 0o600), buildErr)
 		})
-		if !errors.Is(err, failure) {
-			t.Fatalf("got %v, want %v", err, failure)
+		if !errors.Is(err, buildErr) {
+			t.Fatalf("got %v, want %v", err, buildErr)
 		}
 		return built
 	}

@@ -15,7 +15,8 @@ var (
 	}
 )
 
-// String lists the flows of both sides, with the rule that each has matched. The package comment has an example.
+// String lists the flows of bytes before and after the change, with the rules that they match. The package comment
+// has an example.
 func (x *comparison) String() string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)

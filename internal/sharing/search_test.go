@@ -23,7 +23,7 @@ func changeOf(t *testing.T, archive string) *change.Change {
 	return changetest.Of(t, archive, gotree.Options{})
 }
 
-func changeIn(t *testing.T, name string) *change.Change {
+func changeFromTestdata(t *testing.T, name string) *change.Change {
 	t.Helper()
 	archive, err := os.ReadFile(filepath.Join("testdata", name+".txtar"))
 	if err != nil {
@@ -32,17 +32,17 @@ func changeIn(t *testing.T, name string) *change.Change {
 	return changeOf(t, string(archive))
 }
 
-// In the files of testdata, a comment marks the line of each finding:
+// TestShapes searches the changes in testdata. A comment in those files marks the line of each expected finding:
 //
-//	copy: VALUES    the base had a copy of these expressions
-//	reuse: VALUES   the base had a buffer of its own for them
-//	watch: VALUES   a copy of them is gone, and only a run can make that a question
-//	asks: WORDS     there is nothing to watch, and the sentence has these words
+//	copy: VALUES    the base (the code before the change) copied these expressions
+//	reuse: VALUES   the base had a separate buffer for these expressions
+//	watch: VALUES   a copy of these expressions is gone, which needs review only if a test run shows a risk
+//	asks: WORDS     the finding has no expression to watch, and its text contains WORDS
 //
-// A further comment "says: WORDS" on a line has words of its sentence.
+// A second comment "says: WORDS" on the line requires WORDS in the finding's text.
 func TestShapes(t *testing.T) {
 	for _, name := range []string{"removed", "kept", "added", "iterators"} {
-		t.Run(name, func(t *testing.T) { checkMarks(t, changeIn(t, name), Traces{}) })
+		t.Run(name, func(t *testing.T) { checkMarks(t, changeFromTestdata(t, name), Traces{}) })
 	}
 }
 
@@ -62,6 +62,7 @@ func markOf(f Finding) string {
 	return "copy: " + strings.Join(values, ", ")
 }
 
+// checkMarks searches c, and compares the findings with the comments that mark them (see TestShapes).
 func checkMarks(t *testing.T, c *change.Change, traces Traces) []Finding {
 	t.Helper()
 	if len(c.Functions()) == 0 {
@@ -108,10 +109,10 @@ func fileOf(c *change.Change, f *change.Function) string {
 	return filepath.ToSlash(file)
 }
 
-// flowsAround prints the flows of each function that has one of some positions, such as f.go:5.
+// flowsAround formats the flows of each function that contains one of positions, such as f.go:5.
 func flowsAround(t *testing.T, c *change.Change, traces Traces, positions map[string]bool) (text string) {
 	defer func() {
-		if cause := recover(); cause != nil { // some tests make the builder panic
+		if cause := recover(); cause != nil { // some tests make the SSA builder panic
 			text = fmt.Sprint("no flows: ", cause)
 		}
 	}()
@@ -252,7 +253,7 @@ func Body(b []byte) []byte {
 }
 `
 
-// The parser and the type checker know generic methods from Go 1.27 on. Before, only that method is left out.
+// Go supports generic methods from 1.27 on. With an older release, the search skips only the generic method.
 func TestGenericMethod(t *testing.T) {
 	atMethod, atReturn := "// asks: was not searched", ""
 	if slices.Contains(build.Default.ReleaseTags, "go1.27") {
@@ -284,7 +285,7 @@ func Repaired() int { // asks: (in the base, undefined: missing)
 +	return 1
 }` + removedCopy,
 
-		// The type checker says nothing about the uses of a missing package, so the builder gets them.
+		// The type checker reports no error for uses of a missing package, so they reach the SSA builder.
 		"a panic of the builder": `-- f.go --
 package shapes
 import "example.org/shapes/missing"

@@ -10,8 +10,8 @@ import (
 
 const testCounters = "example.org/counters"
 
-// write writes a file and returns its name.
-func write(t *testing.T, text string) string {
+// tempFile returns the path of a new file that contains text.
+func tempFile(t *testing.T, text string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "a.go")
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -23,9 +23,9 @@ func write(t *testing.T, text string) string {
 func TestDeclaredSites(t *testing.T) {
 	head := "package a\n\nimport \"" + testCounters + "\"\n\n"
 	files := []string{
-		write(t, head+`var s = counters.NewSite("b.s")`),
-		write(t, "//go:build never\n\npackage a\n\nimport c \""+testCounters+"\"\n\nvar s = c.NewSite(`a.s`)\n"),
-		write(t, "package a\n\nimport \"example.org/other/counters\"\n\nvar s = counters.NewSite(\"a.other\")\n"),
+		tempFile(t, head+`var s = counters.NewSite("b.s")`),
+		tempFile(t, "//go:build never\n\npackage a\n\nimport c \""+testCounters+"\"\n\nvar s = c.NewSite(`a.s`)\n"),
+		tempFile(t, "package a\n\nimport \"example.org/other/counters\"\n\nvar s = counters.NewSite(\"a.other\")\n"),
 	}
 	sites, err := Declared(files, testCounters)
 	if err != nil || len(sites) != 2 || sites[0].Name != "a.s" || sites[1].Name != "b.s" || sites[1].Package != "a" || sites[1].Position.Line != 5 {
@@ -35,14 +35,14 @@ func TestDeclaredSites(t *testing.T) {
 		"var s = counters.NewSite(name)":  "a.go:5:9: the name of a site must be a string literal",
 		"var s = counters.NewSite(`a` +)": "sitelist: parse",
 	} {
-		if _, err := Declared([]string{write(t, head+body)}, testCounters); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Declared([]string{tempFile(t, head+body)}, testCounters); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", body, err, want)
 		}
 	}
 }
 
 func TestReadSites(t *testing.T) {
-	names, err := Read(write(t, "# title\na.a\n\nb.b\n"))
+	names, err := Read(tempFile(t, "# title\na.a\n\nb.b\n"))
 	if err != nil || !slices.Equal(names, []string{"a.a", "b.b"}) {
 		t.Errorf("ReadSites = %v, %v", names, err)
 	}

@@ -36,7 +36,7 @@ func TestConn(t *testing.T) {
 	})
 }
 
-// TestSplice: bytes take the delay and their time on the line, are counted, and the end of a connection follows them.
+// Bytes arrive after the link's delay (1 s) plus their transmission time (2 s), and are counted. EOF follows them.
 func TestSplice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link := Link{Delay: time.Second, BitsPerSecond: 8000}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Each of these settings alone would fail the commit.
+// Without IsolateGit, each of the git settings in this test would make the commit fail.
 func TestIsolateGit(t *testing.T) {
 	NeedGit(t)
 	home := t.TempDir()
@@ -39,7 +39,8 @@ func TestIsolateGit(t *testing.T) {
 	}
 }
 
-// The go command reruns a cached test when a file in its log has changed, and git status changes .git.
+// IsolateGit must not stat .git. The go command reruns a cached test if a file that the test looked at has changed,
+// and even git status changes .git.
 func TestIsolateGitKeepsTestsCached(t *testing.T) {
 	NeedGit(t)
 	name := filepath.Join(t.TempDir(), "log")

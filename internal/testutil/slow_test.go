@@ -3,10 +3,10 @@ package testutil
 import "testing"
 
 func TestSlow(t *testing.T) {
-	for value, want := range map[string]bool{"": false, "1": true} {
+	for value, wantEnabled := range map[string]bool{"": false, "1": true} {
 		t.Setenv("MSGPATH_SLOW_TESTS", value)
 		var spy skipSpy
-		if Slow(&spy); spy.skipped == want || SlowEnabled() != want {
+		if Slow(&spy); spy.skipped == wantEnabled || SlowEnabled() != wantEnabled {
 			t.Errorf("MSGPATH_SLOW_TESTS=%q: skipped is %v, SlowEnabled is %v", value, spy.skipped, SlowEnabled())
 		}
 	}

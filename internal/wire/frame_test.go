@@ -11,8 +11,7 @@ import (
 	"testing"
 )
 
-// FuzzReadFrame: any bytes are read as frames or refused, and a frame is as long as
-// it says.
+// Any input is either read as frames or refused, and each frame is as long as its length prefix says.
 func FuzzReadFrame(f *testing.F) {
 	f.Add([]byte{3, 1, 2, 3, 0, 1})
 	f.Add(bytes.Repeat([]byte{0xff}, 12))
@@ -52,7 +51,7 @@ func TestReadFrameRefuses(t *testing.T) {
 	}
 }
 
-// A length alone makes nobody allocate it.
+// A length prefix of 1 GiB must not make ReadFrame allocate that much before the bytes arrive.
 func TestNoRoomForALengthAlone(t *testing.T) {
 	r := bufio.NewReader(strings.NewReader("\x80\x80\x80\x80\x04" + strings.Repeat("x", 5000)))
 	var before, after runtime.MemStats
@@ -62,7 +61,7 @@ func TestNoRoomForALengthAlone(t *testing.T) {
 	if !errors.Is(err, ErrMalformed) {
 		t.Errorf("read what is not there: %v", err)
 	}
-	if n := after.TotalAlloc - before.TotalAlloc; n > 10<<20 { // others allocate beside it
+	if n := after.TotalAlloc - before.TotalAlloc; n > 10<<20 { // allows for other goroutines' allocations
 		t.Errorf("%d bytes allocated for 5000 that came of 1 GiB", n)
 	}
 }

@@ -30,7 +30,7 @@ func TestLimiter(t *testing.T) {
 		}
 	}
 
-	// New identities do not grow the table, and do not free a peer that keeps asking.
+	// A flood of new peer IDs neither grows the table past its limit nor evicts the bucket of a peer that keeps asking.
 	for i := range 3 * maxLimiterPeers {
 		l.Allow(peer.ID(strconv.Itoa(i)), start.Add(time.Hour))
 		if i%100 == 0 && l.Allow("a", start.Add(time.Hour)) {

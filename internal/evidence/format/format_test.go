@@ -17,7 +17,7 @@ func TestLockKeepsItsSource(t *testing.T) {
 	}
 }
 
-// These names are in users' files.
+// The names of formats must not change, because users' files contain them.
 func TestParse(t *testing.T) {
 	for _, name := range []string{"bench", "sites", "bench-text", "csv", "go-test", "inbox", "trace-1", "trace-2", "trace-3", "trace-4"} {
 		if f, err := Parse(name); err != nil || string(f) != name {
@@ -31,7 +31,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// A table may come from any program, in whose repository bench-diff cannot run.
+// A CSV table may come from another project, so the advice must not be to run bench-diff, which cannot run there.
 func TestHowToTime(t *testing.T) {
 	for _, tt := range []struct {
 		before, after Format

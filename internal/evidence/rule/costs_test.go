@@ -10,7 +10,7 @@ func allocated(bytes, steady float64) Work {
 	return Work{Amount: Amount{Bytes: bytes, SteadyBytes: steady}, Size: 1000}
 }
 
-// withCopies returns w in a run that makes so many copies of 1,000 bytes.
+// withCopies returns w for a run that also makes the given number of copies, of 1,000 bytes each.
 func (w Work) withCopies(copies float64) Work {
 	w.Copies = Amount{Count: copies, Bytes: 1000 * copies}
 	return w
@@ -22,7 +22,7 @@ func TestSteadyAllocationsRose(t *testing.T) {
 		w.Sites = []Site{{"own", Amount{Count: own, Steady: own}}, {"library", Amount{Count: library}}}
 		return w
 	}
-	// Marshal allocates, and so does a noisy handler, of whose allocations one is steady.
+	// marshals returns the allocations of Marshal and of a noisy handler. One of the handler's allocations is steady.
 	marshals := func(count, steady, handler float64) Work {
 		w := work(count+handler, steady+1, 0)
 		w.Sites = []Site{{"Marshal", Amount{Count: count, Steady: steady}}, {"handle", Amount{Count: handler, Steady: 1}}}
@@ -51,7 +51,7 @@ func TestSteadyBytesRose(t *testing.T) {
 		"more misses of a pool": {SteadyBytesRose(before, allocated(25_000, 4000)), false},
 		"bytes became steady":   {SteadyBytesRose(before, allocated(5490, 5000)), false},
 		"and most are new":      {SteadyBytesRose(before, allocated(5510, 5000)), true},
-		"larger messages":       {SteadyBytesRose(before, allocated(10_000, 8000).sized(2000)), false},
+		"larger messages":       {SteadyBytesRose(before, allocated(10_000, 8000).withMessageSize(2000)), false},
 	}.check(t)
 }
 

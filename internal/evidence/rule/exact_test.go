@@ -127,29 +127,29 @@ func TestByteTolerance(t *testing.T) {
 }
 
 func TestRareBytes(t *testing.T) {
-	const size = 1000 // of an event
-	between := func(f format.Format, before, after float64) float64 {
-		return sides(f, 0, f, 0).RareBytes(before*size, []float64{before}, []float64{after})
+	const eventSize = 1000
+	rareBytes := func(f format.Format, before, after float64) float64 {
+		return sides(f, 0, f, 0).RareBytes(before*eventSize, []float64{before}, []float64{after})
 	}
 	numbers{
-		"the same count":    {between(format.GoTest, 0.0001, 0.0001), goTestRounding * size},
-		"another b.N":       {between(format.GoTest, 0.0001, 0.0003), (0.0002 + goTestRounding) * size},
-		"a count that rose": {between(format.GoTest, 0.001, 0.002), maxRareEventBytes},
-		"a new event":       {between(format.GoTest, 0, 0.0001), 0},
-		"a fixed number":    {between(format.CSV, 0.0001, 0.0003), 0},
+		"the same count":    {rareBytes(format.GoTest, 0.0001, 0.0001), goTestRounding * eventSize},
+		"another b.N":       {rareBytes(format.GoTest, 0.0001, 0.0003), (0.0002 + goTestRounding) * eventSize},
+		"a count that rose": {rareBytes(format.GoTest, 0.001, 0.002), maxRareEventBytes},
+		"a new event":       {rareBytes(format.GoTest, 0, 0.0001), 0},
+		"a fixed number":    {rareBytes(format.CSV, 0.0001, 0.0003), 0},
 	}.check(t)
 }
 
 func TestShiftOf(t *testing.T) {
-	of := func(values ...float64) []float64 { return values }
+	runs := func(values ...float64) []float64 { return values }
 	table[Shift]{
-		"within the tolerance":      {ShiftOf(of(1, 1), of(1.05, 0.95), 0.1), Shift{1, 1, 0}},
-		"one run rose":              {ShiftOf(of(1, 1), of(1, 2), 0), Shift{1, 2, 1}},
-		"all fell":                  {ShiftOf(of(2, 2), of(1, 1), 0), Shift{2, 1, 2}},
-		"a rise beside a fall":      {ShiftOf(of(2, 2), of(1, 3), 0), Shift{2, 3, 1}},
-		"by less than the range":    {ShiftOf(of(10, 12), of(13.9), 0), Shift{12, 12, 0}},
-		"by the range":              {ShiftOf(of(10, 12), of(14), 0), Shift{12, 14, 1}},
-		"a narrow range, under 1 %": {ShiftOf(of(999, 1000), of(1009.5), 0), Shift{1000, 1000, 0}},
-		"a narrow range, over 1 %":  {ShiftOf(of(999, 1000), of(1010.5), 0), Shift{1000, 1010.5, 1}},
+		"within the tolerance":      {ShiftOf(runs(1, 1), runs(1.05, 0.95), 0.1), Shift{1, 1, 0}},
+		"one run rose":              {ShiftOf(runs(1, 1), runs(1, 2), 0), Shift{1, 2, 1}},
+		"all fell":                  {ShiftOf(runs(2, 2), runs(1, 1), 0), Shift{2, 1, 2}},
+		"a rise beside a fall":      {ShiftOf(runs(2, 2), runs(1, 3), 0), Shift{2, 3, 1}},
+		"by less than the range":    {ShiftOf(runs(10, 12), runs(13.9), 0), Shift{12, 12, 0}},
+		"by the range":              {ShiftOf(runs(10, 12), runs(14), 0), Shift{12, 14, 1}},
+		"a narrow range, under 1 %": {ShiftOf(runs(999, 1000), runs(1009.5), 0), Shift{1000, 1000, 0}},
+		"a narrow range, over 1 %":  {ShiftOf(runs(999, 1000), runs(1010.5), 0), Shift{1000, 1010.5, 1}},
 	}.check(t)
 }

@@ -3,18 +3,18 @@ package rule
 import "testing"
 
 func TestAllocationsRose(t *testing.T) {
-	of := func(values ...float64) []float64 { return values }
+	runs := func(values ...float64) []float64 { return values }
 	table[bool]{
-		"one more":          {AllocationsRose(of(3), of(4), false), true},
-		"a fraction":        {AllocationsRose(of(3), of(3.49), false), false},
-		"1 %":               {AllocationsRose(of(1000), of(1010), false), false},
-		"over 1 %":          {AllocationsRose(of(1000), of(1010.5), false), true},
-		"2 % of the bytes":  {AllocationsRose(of(1000), of(1020), true), false},
-		"over 2 %":          {AllocationsRose(of(1000), of(1021), true), true},
-		"bytes of a set-up": {AllocationsRose(of(0), of(16), true), false},
-		"more than those":   {AllocationsRose(of(0), of(17), true), true},
-		"a cold first run":  {AllocationsRose(of(50, 3, 3, 3, 3), of(4, 4, 4, 4, 4), false), true},
-		"scatter":           {AllocationsRose(of(1, 3, 5, 7, 9), of(2, 4, 6, 8, 10), false), false},
+		"one more":          {AllocationsRose(runs(3), runs(4), false), true},
+		"a fraction":        {AllocationsRose(runs(3), runs(3.49), false), false},
+		"1 %":               {AllocationsRose(runs(1000), runs(1010), false), false},
+		"over 1 %":          {AllocationsRose(runs(1000), runs(1010.5), false), true},
+		"2 % of the bytes":  {AllocationsRose(runs(1000), runs(1020), true), false},
+		"over 2 %":          {AllocationsRose(runs(1000), runs(1021), true), true},
+		"bytes of a set-up": {AllocationsRose(runs(0), runs(16), true), false},
+		"more than those":   {AllocationsRose(runs(0), runs(17), true), true},
+		"a cold first run":  {AllocationsRose(runs(50, 3, 3, 3, 3), runs(4, 4, 4, 4, 4), false), true},
+		"scatter":           {AllocationsRose(runs(1, 3, 5, 7, 9), runs(2, 4, 6, 8, 10), false), false},
 	}.check(t)
 }
 

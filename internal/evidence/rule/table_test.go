@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A table has the cases of one rule by their names.
+// A table holds the test cases of one rule, by name.
 type table[T comparable] map[string]struct{ got, want T }
 
 func (cases table[T]) check(t *testing.T) {
@@ -29,13 +29,13 @@ func (cases numbers) check(t *testing.T) {
 	}
 }
 
-// work returns the work on messages of 1,000 bytes.
+// work returns the events per message, for messages of 1,000 bytes. steady is the count without the effects of
+// chunking and batching.
 func work(count, steady, bytes float64) Work {
 	return Work{Amount: Amount{Count: count, Steady: steady, Bytes: bytes}, Size: 1000}
 }
 
-// sized returns w for messages of another size.
-func (w Work) sized(size float64) Work {
+func (w Work) withMessageSize(size float64) Work {
 	w.Size = size
 	return w
 }

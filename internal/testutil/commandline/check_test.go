@@ -23,7 +23,7 @@ func TestReplayFindsBreakingChanges(t *testing.T) {
 	if err := record(file, "p", kong.Must(new(grammar))); err != nil {
 		t.Fatal(err)
 	}
-	for broken, change := range map[string]func(run *kong.Node){
+	for wantErrText, change := range map[string]func(run *kong.Node){
 		"":                           func(run *kong.Node) { run.Hidden = true },
 		"p stop:":                    func(run *kong.Node) { run.Parent.Children[1].Name = "halt" },
 		"p micro:":                   func(run *kong.Node) { run.Parent.DefaultCmd = nil },
@@ -40,8 +40,8 @@ func TestReplayFindsBreakingChanges(t *testing.T) {
 			_, err := parser.Parse(args)
 			return err
 		})
-		if (err == nil) != (broken == "") || err != nil && !strings.Contains(err.Error(), broken) {
-			t.Errorf("error %v, want one about %q", err, broken)
+		if (err == nil) != (wantErrText == "") || err != nil && !strings.Contains(err.Error(), wantErrText) {
+			t.Errorf("error %v, want one about %q", err, wantErrText)
 		}
 	}
 }

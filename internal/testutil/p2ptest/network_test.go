@@ -37,14 +37,14 @@ func TestDelay(t *testing.T) {
 			}
 		}
 		NetworkOf(t).SetLink(a.ID(), far.ID(), Link{})
-		time.Sleep(time.Second) // new bytes do not overtake those under way
+		time.Sleep(time.Second) // new bytes do not overtake those in flight
 		if got := roundTrip(t, a, far); got != 0 {
 			t.Errorf("round trip of %v after the link was changed, want 0", got)
 		}
 	})
 }
 
-// upload returns how long it takes until a host has read some bytes.
+// upload sends size bytes, and returns how long it takes until the receiver has read them.
 func upload(t *testing.T, from, to host.Host, size int) time.Duration {
 	began := time.Now()
 	s, err := from.NewStream(t.Context(), to.ID(), "/discard")
@@ -60,7 +60,7 @@ func upload(t *testing.T, from, to host.Host, size int) time.Duration {
 	return time.Since(began)
 }
 
-// TestBandwidth: streams in one direction share a link. The other direction and other links are not affected.
+// Streams in one direction share a link's bandwidth. The other direction and other links are not affected.
 func TestBandwidth(t *testing.T) {
 	Simulate(t, func(t *testing.T) {
 		NetworkOf(t).SetDefault(Link{Delay: 5 * time.Millisecond, BitsPerSecond: 800_000})
@@ -73,8 +73,8 @@ func TestBandwidth(t *testing.T) {
 		}
 		Connect(t, a, b)
 		Connect(t, a, c)
-		const size = 200_000 // two seconds
-		together := func(routes ...[2]host.Host) time.Duration {
+		const size = 200_000 // bytes, which take two seconds on a link
+		timeUploads := func(routes ...[2]host.Host) time.Duration {
 			var uploads sync.WaitGroup
 			began := time.Now()
 			for _, r := range routes {
@@ -83,10 +83,10 @@ func TestBandwidth(t *testing.T) {
 			uploads.Wait()
 			return time.Since(began).Truncate(200 * time.Millisecond)
 		}
-		if got := together([2]host.Host{a, b}, [2]host.Host{a, b}); got != 4*time.Second {
+		if got := timeUploads([2]host.Host{a, b}, [2]host.Host{a, b}); got != 4*time.Second {
 			t.Errorf("two uploads on one link took %v, want 4s", got)
 		}
-		if got := together([2]host.Host{a, b}, [2]host.Host{b, a}, [2]host.Host{a, c}); got != 2*time.Second {
+		if got := timeUploads([2]host.Host{a, b}, [2]host.Host{b, a}, [2]host.Host{a, c}); got != 2*time.Second {
 			t.Errorf("uploads on three routes took %v, want 2s", got)
 		}
 	})
@@ -101,7 +101,7 @@ func TestRestartAtTheSameAddress(t *testing.T) {
 			t.Fatal("connected to a closed host")
 		}
 		Host(t, libp2p.Identity(key), libp2p.ListenAddrs(info.Addrs...))
-		time.Sleep(time.Minute) // a host does not dial again at once
+		time.Sleep(time.Minute) // outlasts the dial backoff
 		if err := a.Connect(t.Context(), info); err != nil {
 			t.Error(err)
 		}

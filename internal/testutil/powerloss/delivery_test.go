@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// long reports whether the proofs take all their samples.
-var long = os.Getenv("MSGPATH_LONG_TESTS") != ""
+// isLongRun makes the tests inject many more faults.
+var isLongRun = os.Getenv("MSGPATH_LONG_TESTS") != ""
 
 func onSQLite(db *sql.DB) database[*sql.Tx] {
 	return database[*sql.Tx]{
@@ -30,7 +30,7 @@ func onSQLite(db *sql.DB) database[*sql.Tx] {
 			_, err := tx.ExecContext(ctx, query)
 			return err
 		},
-		column: func(ctx context.Context, query string) (all []string, err error) {
+		queryColumn: func(ctx context.Context, query string) (all []string, err error) {
 			rows, err := db.QueryContext(ctx, query)
 			if err != nil {
 				return nil, err
@@ -48,27 +48,27 @@ func onSQLite(db *sql.DB) database[*sql.Tx] {
 	}
 }
 
-// auditFile is audit for a database file.
+// auditFile runs audit and SQLite's integrity check on a database file.
 func auditFile(ctx context.Context, file string, l *ledger, messages []string) error {
 	db, err := sqlite.Open(file)
 	if err != nil {
 		return err
 	}
 	err = audit(ctx, onSQLite(db), l, messages)
-	damage, checkErr := onSQLite(db).column(ctx, "PRAGMA integrity_check")
+	damage, checkErr := onSQLite(db).queryColumn(ctx, "PRAGMA integrity_check")
 	if !slices.Equal(damage, []string{"ok"}) {
 		err = errors.Join(err, fmt.Errorf("damaged: %v", damage))
 	}
 	return errors.Join(err, checkErr, db.Close())
 }
 
-// TestPowerLoss runs a shop once, and then looks at what a loss of power at random moments would
-// have left.
+// TestPowerLoss runs a shop (the application in shop_test.go) once. It then audits the files that a power loss at
+// random moments would have left, and those left by a second power loss during recovery.
 func TestPowerLoss(t *testing.T) {
 	for _, c := range []struct {
 		journal, synchronous string
-		durable              bool // else the test must see a commit get lost
-		losses               int  // of the whole proof
+		durable              bool // if false, the test must see a commit get lost
+		losses               int  // power losses to simulate if isLongRun
 	}{
 		{"WAL", "FULL", true, 1000},
 		{"TRUNCATE", "FULL", true, 100},
@@ -77,32 +77,32 @@ func TestPowerLoss(t *testing.T) {
 		{"WAL", "NORMAL", false, 100},
 	} {
 		losses := c.losses
-		if !long {
+		if !isLongRun {
 			losses = 8
 		}
 		t.Run(c.journal+" "+c.synchronous, func(t *testing.T) {
 			disk := powerloss.New(t)
-			moments, messages := run(t, disk, c.journal, c.synchronous)
+			promised, messages := runShop(t, disk, c.journal, c.synchronous)
 			violations, operations := 0, disk.Len()
 			for seed := range uint64(losses) {
 				r := rand.New(rand.NewPCG(seed, 1))
-				at := r.IntN(operations + 1)
-				left := disk.Lose(t, r, at)
-				first := left.Len()
-				l, recovery := newLedger(left, moments.before(at))
-				err := auditFile(t.Context(), filepath.Join(left.Dir, "shop.db"), l, messages)
+				lossAt := r.IntN(operations + 1)
+				afterLoss := disk.Lose(t, r, lossAt)
+				recoveryStart := afterLoss.Len()
+				l, recovery := newLedger(afterLoss, promised.before(lossAt))
+				err := auditFile(t.Context(), filepath.Join(afterLoss.Dir, "shop.db"), l, messages)
 
-				at2 := first + r.IntN(left.Len()-first+1) // while the shop recovers
-				again := left.Lose(t, r, at2)
-				l, _ = newLedger(again, recovery.before(at2))
-				err = errors.Join(err, auditFile(t.Context(), filepath.Join(again.Dir, "shop.db"), l, messages))
-				left.Close()
-				again.Close()
+				lossAt2 := recoveryStart + r.IntN(afterLoss.Len()-recoveryStart+1) // while the shop recovers
+				afterLoss2 := afterLoss.Lose(t, r, lossAt2)
+				l, _ = newLedger(afterLoss2, recovery.before(lossAt2))
+				err = errors.Join(err, auditFile(t.Context(), filepath.Join(afterLoss2.Dir, "shop.db"), l, messages))
+				afterLoss.Close()
+				afterLoss2.Close()
 				if err != nil {
 					violations++
 				}
 				if err != nil && c.durable {
-					t.Errorf("power lost after %d of %d operations, seed %d: %v", at, operations, seed, err)
+					t.Errorf("power lost after %d of %d operations, seed %d: %v", lossAt, operations, seed, err)
 				}
 			}
 			t.Logf("journal_mode=%s synchronous=%s: %d operations, %d double losses of power, %d broke a promise",
@@ -114,14 +114,14 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// moments are what a shop had promised when its disk had done a number of operations.
-type moments []struct {
+// A history lists what a shop had promised over time. Time is measured in disk operations.
+type history []struct {
 	operations int
 	promises   promises
 }
 
-// before returns the promises that were made before the disk had done more operations than these.
-func (m *moments) before(operations int) (p promises) {
+// before returns the promises that had been made when the disk had done at most the given number of operations.
+func (m *history) before(operations int) (p promises) {
 	for _, at := range *m {
 		if at.operations <= operations {
 			p = at.promises
@@ -130,26 +130,27 @@ func (m *moments) before(operations int) (p promises) {
 	return p
 }
 
-// newLedger returns a ledger that begins with promises, and the moments of all that it gets.
-func newLedger(disk *powerloss.Disk, p promises) (*ledger, *moments) {
-	p.accepted, p.ordered, p.sent = slices.Clip(p.accepted), slices.Clip(p.ordered), slices.Clip(p.sent) // others go on from p too
-	m := &moments{{0, p}}
-	return &ledger{promises: p, note: func(p promises) { *m = append(*m, moments{{disk.Len(), p}}...) }}, m
+// newLedger returns a ledger that starts with p, and a history that records each change of the ledger.
+func newLedger(disk *powerloss.Disk, p promises) (*ledger, *history) {
+	// Other ledgers append to p's slices too.
+	p.accepted, p.ordered, p.sent = slices.Clip(p.accepted), slices.Clip(p.ordered), slices.Clip(p.sent)
+	m := &history{{0, p}}
+	return &ledger{promises: p, onChange: func(p promises) { *m = append(*m, history{{disk.Len(), p}}...) }}, m
 }
 
-// run runs a shop on a disk.
-func run(t *testing.T, disk *powerloss.Disk, journal, synchronous string) (made *moments, messages []string) {
+// runShop runs a shop on disk, and returns the history of its promises and the keys of its incoming messages.
+func runShop(t *testing.T, disk *powerloss.Disk, journal, synchronous string) (promised *history, messages []string) {
 	db, err := sqlite.Open(filepath.Join(disk.Dir, "shop.db"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	l, made := newLedger(disk, promises{})
+	l, promised := newLedger(disk, promises{})
 	s, err := openShop(t.Context(), onSQLite(db), l)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if journal != "WAL" || synchronous != "FULL" { // what Open does; Migrate would refuse some of the others
+	if journal != "WAL" || synchronous != "FULL" { // Open sets WAL and FULL; Migrate would refuse some other modes
 		db.SetMaxOpenConns(1)
 		if _, err := db.Exec("PRAGMA journal_mode=" + journal + "; PRAGMA synchronous=" + synchronous); err != nil {
 			t.Fatal(err)
@@ -158,18 +159,18 @@ func run(t *testing.T, disk *powerloss.Disk, journal, synchronous string) (made 
 	if _, err := db.Exec("PRAGMA wal_autocheckpoint=50"); err != nil {
 		t.Fatal(err)
 	}
-	messages = named(60)
-	if failures, err := s.trade(t.Context(), messages); err != nil || failures > 0 {
+	messages = messageKeys(60)
+	if failures, err := s.runWorkload(t.Context(), messages); err != nil || failures > 0 {
 		t.Fatalf("%d failures, %v", failures, err)
 	}
-	return made, messages
+	return promised, messages
 }
 
-// TestFailedOperations runs a shop again and again, and each time lets another operation on its files
-// fail. The shop repeats what has failed. Then the power is lost too.
+// TestFailedOperations runs a shop repeatedly, and makes a different file operation fail each time. The shop retries
+// the failed step. Its database is then audited, both with and without a power loss.
 func TestFailedOperations(t *testing.T) {
 	stride := 40
-	if long {
+	if isLongRun {
 		stride = 1
 	}
 	for _, fault := range powerloss.Faults {
@@ -186,12 +187,12 @@ func TestFailedOperations(t *testing.T) {
 				}
 				steps[step]++
 				runs++
-				disk.Fail(powerloss.Fault{}, 0) // no further operation
+				disk.Fail(powerloss.Fault{}, 0) // no further operation fails
 				if err != nil {
 					t.Errorf("operation %d failed during %s, and then: %v", n, step, err)
 				}
-				left := disk.Lose(t, rand.New(rand.NewPCG(uint64(n), 1)), disk.Len())
-				for after, d := range map[string]*powerloss.Disk{", and then the power": left, "": disk} {
+				afterLoss := disk.Lose(t, rand.New(rand.NewPCG(uint64(n), 1)), disk.Len())
+				for after, d := range map[string]*powerloss.Disk{", and then the power": afterLoss, "": disk} {
 					l, _ := newLedger(d, l.promises)
 					if err := auditFile(t.Context(), filepath.Join(d.Dir, "shop.db"), l, messages); err != nil {
 						t.Errorf("operation %d failed during %s%s: %v", n, step, after, err)
@@ -204,15 +205,15 @@ func TestFailedOperations(t *testing.T) {
 	}
 }
 
-// runOnFailingDisk runs a shop from its beginning to its end. It returns the step in which the disk's fault
-// struck, "" for none, and the error of a step that a repetition does not help.
-func runOnFailingDisk(t *testing.T, disk *powerloss.Disk) (failed string, messages []string, l *ledger, err error) {
+// runOnFailingDisk runs a shop from open to close, and retries steps that fail. failedStep is the step that hit the
+// disk's fault, or "" if none did. err is set if a step fails in all its attempts.
+func runOnFailingDisk(t *testing.T, disk *powerloss.Disk) (failedStep string, messages []string, l *ledger, err error) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var db *sql.DB
 	var s *shop[*sql.Tx]
 	l = new(ledger)
-	messages = named(3)
+	messages = messageKeys(3)
 	for _, step := range []struct {
 		name string
 		run  func() error
@@ -227,7 +228,7 @@ func runOnFailingDisk(t *testing.T, disk *powerloss.Disk) (failed string, messag
 			}
 			return s.order(ctx, "order")
 		}},
-		{"claim and complete", func() error { _, err := s.trade(ctx, nil); return err }},
+		{"claim and complete", func() error { _, err := s.runWorkload(ctx, nil); return err }},
 		{"purge", func() error {
 			q, err := s.db.Queue(ctx, "shop", false)
 			if err == nil {
@@ -242,23 +243,23 @@ func runOnFailingDisk(t *testing.T, disk *powerloss.Disk) (failed string, messag
 				break
 			}
 		}
-		if failed == "" && disk.Failed() {
-			failed = step.name
+		if failedStep == "" && disk.Failed() {
+			failedStep = step.name
 		}
 		if err != nil {
 			if db != nil {
 				_ = db.Close()
 			}
-			return failed, messages, l, fmt.Errorf("%s: %w", step.name, err)
+			return failedStep, messages, l, fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	return failed, messages, l, nil
+	return failedStep, messages, l, nil
 }
 
-// TestFailuresUnderLoad lets operations fail at random while a shop is busy, and then takes the power.
+// TestFailuresUnderLoad fails random file operations while a shop is busy, and then simulates a power loss.
 func TestFailuresUnderLoad(t *testing.T) {
 	runs := 3
-	if long {
+	if isLongRun {
 		runs = 100
 	}
 	faults, failures := 0, int64(0)
@@ -274,24 +275,24 @@ func TestFailuresUnderLoad(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.note = func(promises) {
-			if disk.Failed() { // the last fault is over
+		l.onChange = func(promises) {
+			if disk.Failed() { // the previous fault has occurred, so schedule another
 				disk.Fail(powerloss.Faults[r.IntN(3)], 1+r.IntN(50))
 				faults++
 			}
 		}
-		messages := named(60)
-		failed, err := s.trade(t.Context(), messages)
+		messages := messageKeys(60)
+		failed, err := s.runWorkload(t.Context(), messages)
 		if err = errors.Join(err, db.Close()); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 		failures += failed
-		left := disk.Lose(t, r, disk.Len())
-		l, _ = newLedger(left, l.promises)
-		if err := auditFile(t.Context(), filepath.Join(left.Dir, "shop.db"), l, messages); err != nil {
+		afterLoss := disk.Lose(t, r, disk.Len())
+		l, _ = newLedger(afterLoss, l.promises)
+		if err := auditFile(t.Context(), filepath.Join(afterLoss.Dir, "shop.db"), l, messages); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
-		left.Close()
+		afterLoss.Close()
 		disk.Close()
 	}
 	t.Logf("%d runs with %d faults of the disk, each followed by a loss of power: %d calls failed and were repeated", runs, faults, failures)

@@ -20,20 +20,20 @@ func onPostgres(pool *pgxpool.Pool) database[pgx.Tx] {
 			_, err := tx.Exec(ctx, query)
 			return err
 		},
-		column: func(ctx context.Context, query string) ([]string, error) {
+		queryColumn: func(ctx context.Context, query string) ([]string, error) {
 			rows, _ := pool.Query(ctx, query) // CollectRows returns its error
 			return pgx.CollectRows(rows, pgx.RowTo[string])
 		},
 	}
 }
 
-// TestPostgresKilled kills a database server again and again while a shop uses it.
+// TestPostgresKilled kills a database server repeatedly while a shop (see shop_test.go) uses it.
 func TestPostgresKilled(t *testing.T) {
 	kills := 3
-	if long {
+	if isLongRun {
 		kills = 30
 	}
-	const between = 40 // messages that are accepted between two kills
+	const messagesPerKill = 40
 
 	server := postgrestest.Start(t)
 	pool, err := pgxpool.New(t.Context(), server.URL())
@@ -42,11 +42,11 @@ func TestPostgresKilled(t *testing.T) {
 	}
 	defer pool.Close()
 	db := onPostgres(pool)
-	due, next := make(chan struct{}, kills+1), between
-	l := &ledger{note: func(p promises) {
-		if len(p.accepted) == next {
-			next += between
-			due <- struct{}{}
+	killDue, nextKillAt := make(chan struct{}, kills+1), messagesPerKill
+	l := &ledger{onChange: func(p promises) {
+		if len(p.accepted) == nextKillAt {
+			nextKillAt += messagesPerKill
+			killDue <- struct{}{}
 		}
 	}}
 	s, err := openShop(t.Context(), db, l)
@@ -58,17 +58,17 @@ func TestPostgresKilled(t *testing.T) {
 	go func() {
 		var err error
 		for range kills {
-			<-due
+			<-killDue
 			err = errors.Join(err, server.Kill(), server.Start(t.Context()))
 		}
 		ended <- err
 	}()
-	messages := named((kills + 1) * between)
-	failures, err := s.trade(t.Context(), messages)
+	messages := messageKeys((kills + 1) * messagesPerKill)
+	failures, err := s.runWorkload(t.Context(), messages)
 	if err = errors.Join(err, <-ended); err != nil {
 		t.Fatal(err)
 	}
-	l.note = nil
+	l.onChange = nil
 	err = audit(t.Context(), db, l, messages)
 	t.Logf("%d kills of PostgreSQL in %.1fs: %d messages and as many orders, %d calls failed and were repeated; broken promises: %v",
 		kills, time.Since(began).Seconds(), len(messages), failures, err)

@@ -15,35 +15,35 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// shop is an application with an outbox and an inbox. It does one effect for each message that comes
-// in, and sends one message for each order.
+// shop is an application with an outbox and an inbox. For each incoming message it has one effect: it inserts a row
+// into the table effects. For each order it sends one message.
 type shop[Tx any] struct {
 	*delivery.Delivery[Tx]
-	db     database[Tx]
-	ledger *ledger
-	before int // effects when the shop was opened
+	db             database[Tx]
+	ledger         *ledger
+	initialEffects int
 }
 
-// database is where a shop keeps everything.
+// database adds to a delivery.Database what a shop needs for its own tables.
 type database[Tx any] struct {
 	delivery.Database[Tx]
-	exec   func(ctx context.Context, tx Tx, query string) error
-	column func(ctx context.Context, query string) ([]string, error)
+	exec        func(ctx context.Context, tx Tx, query string) error
+	queryColumn func(ctx context.Context, query string) ([]string, error)
 }
 
-// promises are what a shop has told others, which stays true whatever happens to the shop.
+// promises are what a shop has reported as done. They must still hold after any crash.
 type promises struct {
-	accepted []string // messages with a receipt
+	accepted []string // incoming messages for which Accept has succeeded
 	ordered  []string // orders that are committed
 	sent     []string // orders with a published message
-	effects  int      // that are committed
+	effects  int      // the number of committed effects
 }
 
-// ledger keeps the promises of a shop, where no crash of the shop reaches.
+// ledger records a shop's promises outside its database, so that they survive a simulated crash.
 type ledger struct {
 	mu sync.Mutex
 	promises
-	note func(promises) // is called after each change; may be nil
+	onChange func(promises) // is called after each change; may be nil
 }
 
 func (l *ledger) add(to *[]string, key string, effects int) {
@@ -51,8 +51,8 @@ func (l *ledger) add(to *[]string, key string, effects int) {
 	defer l.mu.Unlock()
 	*to = append(*to, key)
 	l.effects = max(l.effects, effects)
-	if l.note != nil {
-		l.note(l.promises)
+	if l.onChange != nil {
+		l.onChange(l.promises)
 	}
 }
 
@@ -83,14 +83,14 @@ func openShop[Tx any](ctx context.Context, db database[Tx], l *ledger) (*shop[Tx
 	d.Handle(topic, func(ctx context.Context, tx Tx, m delivery.Message) error {
 		return db.exec(ctx, tx, fmt.Sprintf("INSERT INTO effects VALUES ('%s')", m.Payload))
 	})
-	effects, err := db.column(ctx, "SELECT message FROM effects")
-	return &shop[Tx]{Delivery: d, db: db, ledger: l, before: len(effects)}, err
+	effects, err := db.queryColumn(ctx, "SELECT message FROM effects")
+	return &shop[Tx]{Delivery: d, db: db, ledger: l, initialEffects: len(effects)}, err
 }
 
 // effects returns how many effects are known to be committed.
 func (s *shop[Tx]) effects() int {
-	done := s.Stats() // completed is read before published
-	return s.before + max(int(done.Completed)-int(done.Published), 0)
+	done := s.Stats() // Stats reads Completed before Published, so the difference is never too high
+	return s.initialEffects + max(int(done.Completed)-int(done.Published), 0)
 }
 
 // accept stores a message that comes in.
@@ -103,7 +103,7 @@ func (s *shop[Tx]) accept(ctx context.Context, key string) (delivery.Answer, err
 	return r.Answer, err
 }
 
-// order stores an order with the message that goes out for it.
+// order stores an order and enqueues its outgoing message, in one transaction.
 func (s *shop[Tx]) order(ctx context.Context, name string) error {
 	effects := s.effects()
 	err := s.db.Transact(ctx, func(tx Tx) error {
@@ -128,42 +128,42 @@ func (s *shop[Tx]) publish(_ context.Context, _ string, data []byte) error {
 	return nil
 }
 
-// trade handles and publishes messages until none is left, while others send it messages, and order
-// something for each. They repeat what fails. It returns how often that was.
-func (s *shop[Tx]) trade(ctx context.Context, messages []string) (failures int64, err error) {
+// runWorkload runs the shop until its inbox and outbox are drained. Meanwhile, concurrent clients send it messages and
+// place one order for each. The clients retry calls that fail, and failures counts those calls.
+func (s *shop[Tx]) runWorkload(ctx context.Context, messages []string) (failures int64, err error) {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- s.Run(running, s.publish) }()
 
 	var failed atomic.Int64
-	repeat := func(call func() error) {
+	retry := func(call func() error) {
 		for call() != nil && ctx.Err() == nil {
 			failed.Add(1)
-			select { // as a client does
+			select { // back off, as a real client would
 			case <-time.After(time.Millisecond):
 			case <-ctx.Done():
 			}
 		}
 	}
 	var sending sync.WaitGroup
-	for some := range slices.Chunk(messages, len(messages)/4+1) {
+	for chunk := range slices.Chunk(messages, len(messages)/4+1) {
 		sending.Go(func() {
-			for _, key := range some {
-				repeat(func() error { _, err := s.accept(ctx, key); return err })
-				repeat(func() error { return s.order(ctx, "order of "+key) })
+			for _, key := range chunk {
+				retry(func() error { _, err := s.accept(ctx, key); return err })
+				retry(func() error { return s.order(ctx, "order of "+key) })
 			}
 		})
 	}
 	sending.Wait()
 
-	ask := time.NewTicker(time.Millisecond)
-	defer ask.Stop()
+	poll := time.NewTicker(time.Millisecond)
+	defer poll.Stop()
 	for {
 		select {
 		case err := <-result:
 			return failed.Load(), errors.Join(err, ctx.Err())
-		case <-ask.C:
+		case <-poll.C:
 		}
 		if in, out, err := s.Status(ctx); err == nil && in.Pending+out.Pending == 0 {
 			cancel()
@@ -171,34 +171,34 @@ func (s *shop[Tx]) trade(ctx context.Context, messages []string) (failures int64
 	}
 }
 
-// named returns the names of n messages.
-func named(n int) (messages []string) {
+// messageKeys returns n distinct keys.
+func messageKeys(n int) (messages []string) {
 	for i := range n {
 		messages = append(messages, fmt.Sprint("m", i))
 	}
 	return messages
 }
 
-// audit opens a shop after something has happened to it, and returns the promises of its ledger that it
-// breaks. The senders of all messages repeat them, as they do when they have no answer.
+// audit reopens a shop after a fault, and returns an error that lists the broken promises of l. It sends all messages
+// again, as senders do that got no answer, and checks that each has exactly one effect.
 func audit[Tx any](ctx context.Context, db database[Tx], l *ledger, messages []string) error {
 	p := l.promises
 	var broken []error
-	bad := func(format string, args ...any) { broken = append(broken, fmt.Errorf(format, args...)) }
+	report := func(format string, args ...any) { broken = append(broken, fmt.Errorf(format, args...)) }
 	s, err := openShop(ctx, db, l)
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
-	if s.before < p.effects {
-		bad("%d of %d effects are there", s.before, p.effects)
+	if s.initialEffects < p.effects {
+		report("%d of %d effects are there", s.initialEffects, p.effects)
 	}
-	orders, err := count(ctx, db, "SELECT name FROM orders")
+	orders, err := countValues(ctx, db, "SELECT name FROM orders")
 	if err != nil {
 		return err
 	}
 	for _, name := range slices.Concat(p.ordered, p.sent) {
 		if orders[name] == 0 {
-			bad("order lost: %s", name)
+			report("order lost: %s", name)
 		}
 	}
 
@@ -213,39 +213,39 @@ func audit[Tx any](ctx context.Context, db database[Tx], l *ledger, messages []s
 	}
 	for i, key := range messages {
 		if answers[i] != delivery.Duplicate && slices.Contains(p.accepted, key) {
-			bad("receipt lost: %s", key)
+			report("receipt lost: %s", key)
 		}
 	}
 
-	if _, err := s.trade(ctx, nil); err != nil {
+	if _, err := s.runWorkload(ctx, nil); err != nil {
 		return err
 	}
-	effects, err := count(ctx, db, "SELECT message FROM effects")
+	effects, err := countValues(ctx, db, "SELECT message FROM effects")
 	if err != nil {
 		return err
 	}
 	for _, key := range messages {
 		if effects[key] == 0 {
-			bad("no effect: %s", key)
+			report("no effect: %s", key)
 		}
 	}
 	for key, n := range effects {
 		if n > 1 {
-			bad("%d effects: %s", n, key)
+			report("%d effects: %s", n, key)
 		}
 	}
 	for _, name := range l.sent {
 		delete(orders, name)
 	}
 	for name := range orders {
-		bad("message of an order lost: %s", name)
+		report("message of an order lost: %s", name)
 	}
 	return errors.Join(broken...)
 }
 
-// count returns how often each value is in a column.
-func count[Tx any](ctx context.Context, db database[Tx], query string) (map[string]int, error) {
-	values, err := db.column(ctx, query)
+// countValues returns how often each value occurs in the result of query.
+func countValues[Tx any](ctx context.Context, db database[Tx], query string) (map[string]int, error) {
+	values, err := db.queryColumn(ctx, query)
 	counts := make(map[string]int, len(values))
 	for _, value := range values {
 		counts[value]++

@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
-const marked = `-- f.go --
+const markedArchive = `-- f.go --
 package shapes
 +func early() int { return 1 }
 +var _ = early()
@@ -49,11 +49,12 @@ import ("os"; "os/exec"; "testing")
 var _, _, _ = os.Args, exec.Command, testing.Short
 `
 
+// A marked binary records which changed functions it has entered, in all and while its tests ran.
 func TestMarks(t *testing.T) {
 	testutil.Slow(t)
 	for name, skip := range map[string]string{"with the check": "", "without it": "tests are off"} {
 		t.Run(name, func(t *testing.T) {
-			c := changeOf(t, marked)
+			c := changeOf(t, markedArchive)
 			o := optionsFor(t, c)
 			o.Skip = skip
 			x, err := New(t.Context(), c, o)
@@ -103,11 +104,11 @@ func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string
 	return fmt.Sprintf("passed: %t, entered: %s, by tests: %s", result.Passed, names(marks.Calls()), names(marks.CallsByTests()))
 }
 
-// The binary that says which functions a benchmark enters is the one that the check runs.
+// Run reuses the binary that Marked has built to find out which functions a benchmark enters.
 func TestOneBuildServesBoth(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
-	c := changeOf(t, marked)
+	c := changeOf(t, markedArchive)
 	o, builds := optionsFor(t, c), 0
 	o.HeadGo = func(program string) gotree.GoCommand {
 		builds++
@@ -126,14 +127,15 @@ func TestOneBuildServesBoth(t *testing.T) {
 	}
 }
 
-// A build ID begins with the key of the build cache.
+// The aliasing check and traced builds must share the cached standard library. The test compares build IDs, which
+// begin with the key in the build cache.
 func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
 	if slices.Contains(gobuild.Default.ReleaseTags, "go1.28") {
 		t.Skip("from Go 1.28 on, go list shows the build IDs of type information, which depend on the name of GOROOT")
 	}
 	needLinux(t)
-	c := changeIn(t, "quick")
-	compiledBy := func(program string, mode instrument.Mode, env, flags []string) string {
+	c := changeFromTestdata(t, "quick")
+	buildIDs := func(program string, mode instrument.Mode, env, flags []string) string {
 		toolexec, err := toolexecFlag()
 		if err != nil {
 			t.Fatal(err)
@@ -150,12 +152,12 @@ func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
 	o.HeadGo = func(program string) gotree.GoCommand {
 		return func(_ context.Context, _ string, env, args []string) error {
 			overlay := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-overlay=") })
-			watched = compiledBy(program, instrument.Idle, env, args[overlay:overlay+1])
+			watched = buildIDs(program, instrument.Idle, env, args[overlay:overlay+1])
 			return context.Canceled
 		}
 	}
-	_, _, _ = examine(t.Context(), c, o) // which ends at its first build
-	if traced := compiledBy("go", instrument.Traced, nil, nil); watched != traced {
+	_, _, _ = examine(t.Context(), c, o) // HeadGo stops this at the first build
+	if traced := buildIDs("go", instrument.Traced, nil, nil); watched != traced {
 		t.Errorf("watched:\n%s\ntraced:\n%s", watched, traced)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// The zerocopy path shares one buffer among all consumers of a message. The base lacks its packages, so
-// every line of them counts as changed.
+// TestOwnZeroCopyPath runs the aliasing check on msgpath's own zerocopy path, which shares one buffer among all
+// consumers of a message. The comparison is with an empty tree, so every line counts as changed.
 func TestOwnZeroCopyPath(t *testing.T) {
 	needLinux(t)
 	if os.Getenv("MSGPATH_LONG_TESTS") == "" {

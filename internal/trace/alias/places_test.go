@@ -2,7 +2,7 @@ package alias
 
 import "testing"
 
-// These names are in the accept lists of users.
+// The results of functionName must not change, because users' accept lists contain them.
 func TestFunctionName(t *testing.T) {
 	for symbol, want := range map[string]string{
 		"example.org/relay.(*Topic).validate.func2.1": "relay.(*Topic).validate",

@@ -13,20 +13,21 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// A script stands in for a test binary. Each word is a case, in the order of the source, with its traits
-// after colons. A case passes in one minute and takes no room, unless it has one of these traits:
+// A script simulates a test binary. Each word of its text is a case (a test or benchmark), in source order, with its
+// traits after colons. A loan is a copy of some bytes that the check watches. A case passes in one minute and needs no
+// room for loans, unless it has one of these traits:
 //
 //	edited, naming, hung   see [suite]
 //	fails, skips, panics, exits, hangs
-//	capacity               it panics if the arguments of unchanged methods are lent
+//	capacity               it panics if unedited methods get loans as arguments
 //	flaky                  it panics the first time
-//	needs=A                it fails unless A has run in its process
-//	awaits=A               it hangs unless A has
-//	room=N                 it takes N of the 10 places for loans
+//	needs=A                it fails unless A has passed in the same process
+//	awaits=A               it hangs unless A has passed in the same process
+//	room=N                 it needs room for N loans, and a process has room for 10
 type script struct {
 	suite
 	traits  map[string][]string
-	started []string // the processes so far
+	started []string // the cases of each process so far, with "spared" if job.skipsUneditedMethods was set
 	hasRun  map[string]bool
 }
 
@@ -62,7 +63,7 @@ func (s *script) start(_ context.Context, j job, limit time.Duration) (process, 
 		p.cases = append(p.cases, gotree.Case{Name: name, Status: gotree.Running})
 		status := gotree.Skipped
 		if !p.isFull {
-			status = s.play(&p, name, &room)
+			status = s.runCase(&p, name, &room)
 		}
 		if p.took > limit {
 			p.took, p.timedOut, status = limit, true, gotree.Running
@@ -76,14 +77,14 @@ func (s *script) start(_ context.Context, j job, limit time.Duration) (process, 
 	return p, nil
 }
 
-func (s *script) play(p *process, name string, room *int) gotree.Status {
+func (s *script) runCase(p *process, name string, room *int) gotree.Status {
 	isFirstTime := !s.hasRun[name]
 	s.hasRun[name] = true
 	p.took += time.Minute
 	for _, trait := range s.traits[name] {
-		var places int
-		if _, err := fmt.Sscanf(trait, "room=%d", &places); err == nil {
-			if *room -= places; *room < 0 {
+		var roomNeeded int
+		if _, err := fmt.Sscanf(trait, "room=%d", &roomNeeded); err == nil {
+			if *room -= roomNeeded; *room < 0 {
 				p.isFull, p.casesWhenFull = true, slices.Clone(p.cases)
 			}
 		}
@@ -109,11 +110,11 @@ func (s *script) play(p *process, name string, room *int) gotree.Status {
 
 func TestSchedule(t *testing.T) {
 	const (
-		spared = "; watching the arguments of unchanged methods, such as Write, crashed the run of p, which continued without watching them"
-		failed = " failed in this run, which does not fail the check"
-		raise  = " of p, and GOFLAGS=-timeout=20m raises it"
+		unwatchedNote = "; watching the arguments of unchanged methods, such as Write, crashed the run of p, which continued without watching them"
+		failed        = " failed in this run, which does not fail the check"
+		raise         = " of p, and GOFLAGS=-timeout=20m raises it"
 	)
-	tests := []struct{ name, script, processes, ran, clauses, logged string }{
+	tests := []struct{ name, script, processes, ran, limitations, logged string }{
 		{"no test of the change", "A B BenchmarkC", "A B | BenchmarkC", "2 tests and 1 benchmark", "", ""},
 		{"only tests of the change", "A:edited B:edited:fails", "A B", "2 tests and 0 benchmarks", "; B" + failed, ""},
 		{"the order", "A B:naming C:edited D", "A B C D", "4 tests and 0 benchmarks", "", ""},
@@ -148,7 +149,7 @@ func TestSchedule(t *testing.T) {
 		},
 		{
 			"a loan crashes a test", "A B:capacity C:capacity BenchmarkD:capacity", "A B C | B spared | B | C spared | BenchmarkD spared",
-			"3 tests and 1 benchmark", spared, "panic: B",
+			"3 tests and 1 benchmark", unwatchedNote, "panic: B",
 		},
 		{
 			"a crash that does not recur keeps the loans", "A:flaky B", "A B | A spared | A | B",
@@ -181,8 +182,8 @@ func TestSchedule(t *testing.T) {
 			if want := "ran " + tt.ran + " of 1 package; "; !strings.HasPrefix(got, want) {
 				t.Errorf("line: %s\nwant %s", got, want)
 			}
-			if got := strings.Join(append([]string{""}, x.after.Limitations...), "; "); got != tt.clauses {
-				t.Errorf("clauses: %s\nwant %s", got, tt.clauses)
+			if got := strings.Join(append([]string{""}, x.after.Limitations...), "; "); got != tt.limitations {
+				t.Errorf("clauses: %s\nwant %s", got, tt.limitations)
 			}
 			if !strings.Contains(log.String(), tt.logged) || tt.logged == "" && log.Len() > 0 {
 				t.Errorf("log: %s\nwant %s", &log, tt.logged)

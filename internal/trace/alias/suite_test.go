@@ -62,13 +62,13 @@ func BenchmarkOne(*testing.B) {}
 	}
 }
 
-// In each suite, something stands between the fault of mailer.txtar and the check.
+// The check must find the bug in mailer.txtar despite an obstacle: a hanging test, 800 other tests, or a crash.
 func TestLongSuites(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
-	var letters strings.Builder
+	var manyTests strings.Builder
 	for i := range 800 {
-		fmt.Fprintf(&letters, "func TestLetter%d(t *testing.T) { for range 20 { Frame(\"x\") } }\n", i)
+		fmt.Fprintf(&manyTests, "func TestLetter%d(t *testing.T) { for range 20 { Frame(\"x\") } }\n", i)
 	}
 	tests := []struct{ name, flags, files, line, logged string }{
 		{
@@ -87,7 +87,7 @@ func TestLeaving(*testing.T) {}
 		},
 		{
 			name:  "crowded",
-			files: letters.String() + "func TestReceipt(t *testing.T) { Acknowledge() }\n",
+			files: manyTests.String() + "func TestReceipt(t *testing.T) { Acknowledge() }\n",
 			line:  `^ran 801 tests and 0 benchmarks of 1 package; [^;]*$`,
 		},
 		{
@@ -114,7 +114,7 @@ func Scratch(size int) []byte {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("GOFLAGS", tt.flags)
-			c := changeOf(t, archiveIn(t, "mailer")+"-- mailer_test.go --\npackage mailer\nimport \"testing\"\n"+tt.files)
+			c := changeOf(t, readArchive(t, "mailer")+"-- mailer_test.go --\npackage mailer\nimport \"testing\"\n"+tt.files)
 			var log strings.Builder
 			o := optionsFor(t, c)
 			o.Logf = func(format string, args ...any) { fmt.Fprintf(&log, format, args...) }
@@ -135,7 +135,7 @@ func Scratch(size int) []byte {
 	}
 }
 
-// The new test reaches a fault that the base shows only in another test.
+// A new test reaches an old bug, which the code before the change shows only in another test. It is not reported.
 func TestOldFaultOfAnotherTest(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
@@ -167,7 +167,7 @@ import "testing"
 func TestInterruptionWhileTheBaseIsBuilt(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
-	c := changeOf(t, archiveIn(t, "mailer")+"-- mailer_test.go --\npackage mailer\nimport \"testing\"\nfunc TestReceipt(*testing.T) { Acknowledge() }\n")
+	c := changeOf(t, readArchive(t, "mailer")+"-- mailer_test.go --\npackage mailer\nimport \"testing\"\nfunc TestReceipt(*testing.T) { Acknowledge() }\n")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	o := optionsFor(t, c)

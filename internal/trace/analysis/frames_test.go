@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestTraceFrames: own code is the main module, and modules in folders beside it. A nested
-// module that is a dependency is not.
+// A frame is the user's own if it is in the main module, or in a module that is replaced by a local folder. A nested
+// module that is an ordinary dependency does not count.
 func TestTraceFrames(t *testing.T) {
 	file := v1File{build: newBuild()}
 	for _, line := range []string{
@@ -42,7 +42,7 @@ func TestTraceFrames(t *testing.T) {
 
 func TestLibraryIn(t *testing.T) {
 	b := build{mainModule: "relay"}
-	for _, test := range [][3]string{ // directory, standard library, package
+	for _, test := range [][3]string{ // directory, root of the standard library, expected package
 		{"/go/src/sync", "/go/src/", "sync"},
 		{"/cache/pkg/mod/example.org/x@v1.2.0/iter", "/go/src/", "example.org/x/iter"},
 		{"/src/relay", "/go/src/", ""},

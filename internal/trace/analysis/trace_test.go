@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
-// example has 100 iterations on 2,021 bytes, with two decodes, a hash and an io.ReadAll each.
-func example(t testing.TB) []byte {
+// exampleTrace returns a trace of 100 iterations on 2,021 bytes, with two decodes, a hash and an io.ReadAll each.
+func exampleTrace(t testing.TB) []byte {
 	data, err := os.ReadFile("../../../docs/examples/before.trace")
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func example(t testing.TB) []byte {
 }
 
 func TestTruncatedTraceIsRefused(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	for n := len(recorder.Magic); n < len(data); n += 7 {
 		if _, err := Read(data[:n]); err == nil || !strings.Contains(err.Error(), "copy the whole trace") {
 			t.Fatalf("%d of %d bytes: %v", n, len(data), err)
@@ -31,9 +31,9 @@ func TestTruncatedTraceIsRefused(t *testing.T) {
 	}
 }
 
-// A reader may see the file after any record. It never gets a valid benchmark before its end.
+// A trace may be read while it is being written. A benchmark must not be valid until it has all its iterations.
 func TestTraceInProgress(t *testing.T) {
-	data, valid := example(t), 0
+	data, valid := exampleTrace(t), 0
 	for used := recorder.HeaderWords; used <= len(data)/8; used++ {
 		binary.LittleEndian.PutUint64(data[8*recorder.HeaderUsed:], uint64(used))
 		trace, err := Read(data)
@@ -49,7 +49,7 @@ func TestTraceInProgress(t *testing.T) {
 }
 
 func TestLostEventsInvalidateTheRun(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	binary.LittleEndian.PutUint64(data[8*recorder.HeaderLost:], 3)
 	if trace, err := Read(data); err != nil || !strings.HasPrefix(trace.Runs[0].Invalid, "3 events were not recorded") {
 		t.Errorf("got %+v, %v", trace, err)
@@ -57,7 +57,7 @@ func TestLostEventsInvalidateTheRun(t *testing.T) {
 }
 
 func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	binary.LittleEndian.PutUint64(data[8*recorder.HeaderCopies:], 0)
 	trace, err := Read(data)
 	if err != nil || slices.Contains(trace.Runs[0].Counted, "copy") || !slices.Contains(trace.Runs[0].Counted, "hash") {
@@ -66,13 +66,14 @@ func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
 }
 
 func TestTestBinaryOfACommand(t *testing.T) {
-	data := bytes.ReplaceAll(example(t), []byte("path\texample.org/inbox.test"), []byte("path\texample.org/cmd/server"))
+	data := bytes.ReplaceAll(exampleTrace(t), []byte("path\texample.org/inbox.test"), []byte("path\texample.org/cmd/server"))
 	if trace, err := Read(data); err != nil || trace.Command != "example.org/cmd/server.test" || trace.Runs[0].Scenario != "server" {
 		t.Errorf("got %+v, %v", trace, err)
 	}
 }
 
-// Earlier builds noted every event as added, and only the linker said that one was missing.
+// Older versions of msgpath noted every --event as "added". Only the linker's "untraced" note said that the program
+// lacked the event's function.
 func TestEventsOfEarlierBuilds(t *testing.T) {
 	n := newNotes()
 	n.parse("added\tdecode=main.F\nadded\tdecode=x.G\nuntraced\tdecode=x.G\tis in no package of this program\n")
@@ -85,7 +86,7 @@ func TestEventsOfEarlierBuilds(t *testing.T) {
 }
 
 func TestProfile(t *testing.T) {
-	trace, err := Read(example(t))
+	trace, err := Read(exampleTrace(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,7 @@ func TestProfile(t *testing.T) {
 func TestSteadyCount(t *testing.T) {
 	own := Frame{Own: true, source: "main.go:1"}
 	for name, test := range map[string]struct {
-		chain Chain // of 100 messages with 1,000 bytes
+		chain Chain // the events at one call stack, for 100 messages of 1,000 bytes
 		want  float64
 	}{
 		"once":               {Chain{Event: "hash", Count: 100, Bytes: 100_000}, 100},
@@ -138,7 +139,7 @@ func TestSteadyCount(t *testing.T) {
 
 func TestEstimate(t *testing.T) {
 	for name, test := range map[string]struct {
-		counts []float64 // of stacks with equally large events
+		counts []float64 // events per call stack; all events have the same size
 		want   int
 	}{
 		"all alike":          {[]float64{500, 500, 499}, 500},
@@ -157,9 +158,9 @@ func TestEstimate(t *testing.T) {
 	}
 }
 
-// FuzzRead: whatever the file has, a run's chains can be shown.
+// In any trace that Read accepts, each chain has a known event and a call site with a printable name.
 func FuzzRead(f *testing.F) {
-	f.Add(example(f))
+	f.Add(exampleTrace(f))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		trace, err := Read(data)
 		if err != nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// A later release of Go has syntax that this one's parser lacks. The programs true and false stand
-// for its compiler.
+// A later release of Go may have syntax that msgpath's parser lacks. The programs true and false stand in for a
+// compiler that accepts or rejects such a file.
 func TestPackageIsNeverSilentlyUntraced(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "wire.go")
 	if err := os.WriteFile(file, []byte("package wire\n\nenum Kind { Note }\n"), 0o600); err != nil {
@@ -29,7 +29,8 @@ func TestPackageIsNeverSilentlyUntraced(t *testing.T) {
 	}
 }
 
-// The go command caches whatever a successful tool has written.
+// Only a compile error may cause a retry with less instrumentation. After a transient failure such as a kill, the go
+// command would cache the less instrumented package.
 func TestOnlyADiagnosticReducesInstrumentation(t *testing.T) {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
@@ -48,7 +49,7 @@ func TestOnlyADiagnosticReducesInstrumentation(t *testing.T) {
 	for _, tt := range []struct {
 		name, source string
 		calls        []string // what the compiler does each time; a further call passes
-		want         string   // in the error
+		want         string   // a substring of the error, or "" for success
 	}{
 		{"hooks that do not fit", hooked, []string{rejects, passes, rejects}, ""},
 		{"a kill with hooks", hooked, []string{isKilled}, "killed"},

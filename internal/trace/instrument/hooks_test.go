@@ -20,13 +20,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == ToolCommand { // the go command calls what called it
+	if len(os.Args) > 1 && os.Args[1] == ToolCommand { // go runs this binary as its -toolexec
 		os.Exit(Tool(os.Args[2:]))
 	}
 	m.Run()
 }
 
-// runGo returns the output of a go command, which is that of a release such as go1.24.0 unless that is "".
+// runGo runs the go command and returns its output. release is a toolchain such as go1.24.0, or "" for the default.
 func runGo(t *testing.T, release string, args ...string) string {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "go", args...)
@@ -57,7 +57,8 @@ func needHooks(t *testing.T) {
 	}
 }
 
-// A hook that changed what is inlined, or what escapes, would change what the callers of its function allocate.
+// A hook is an edit of a standard library function for the aliasing check. It must not affect inlining or escape
+// analysis, because that would change what the function's callers allocate.
 func TestHooksLeaveTheCompilersDecisionsAlone(t *testing.T) {
 	needHooks(t)
 	testutil.Slow(t)
@@ -77,7 +78,7 @@ func TestHooksLeaveTheCompilersDecisionsAlone(t *testing.T) {
 }
 
 func compareDecisions(t *testing.T, release string) {
-	runGo(t, release, "version") // which may download it, and say so
+	runGo(t, release, "version") // gets any download, and its message, out of the way
 	goroot := strings.TrimSpace(runGo(t, release, "env", "GOROOT"))
 	var packages []string
 	for _, h := range hooks {
@@ -85,14 +86,15 @@ func compareDecisions(t *testing.T, release string) {
 			packages = append(packages, pkg)
 		}
 	}
-	plain := runGo(t, release, slices.Concat([]string{"build", "-gcflags=-m"}, packages)...)
-	hooked := runGo(t, release, slices.Concat([]string{"build", toolexec(t), "-gcflags=-m"}, packages)...)
-	if !strings.Contains(plain, "can inline (*Scanner).Bytes") || strings.Contains(hooked, "msgpath_unhooked.go") {
+	withoutHooks := runGo(t, release, slices.Concat([]string{"build", "-gcflags=-m"}, packages)...)
+	withHooks := runGo(t, release, slices.Concat([]string{"build", toolexec(t), "-gcflags=-m"}, packages)...)
+	if !strings.Contains(withoutHooks, "can inline (*Scanner).Bytes") ||
+		strings.Contains(withHooks, "msgpath_unhooked.go") {
 		t.Fatal("the compiler has reported nothing, or some hooks do not fit")
 	}
 	for _, h := range hooks {
 		for name, line := range functionsOf(t, h, filepath.Join(goroot, "src", h.file)) {
-			before, after := decisionsAt(plain, h.file, line), decisionsAt(hooked, h.file, line)
+			before, after := decisionsAt(withoutHooks, h.file, line), decisionsAt(withHooks, h.file, line)
 			if slices.Contains(before, "can inline "+name) {
 				t.Errorf("%s: %s has a hook, and can be inlined without it", h.file, name)
 			}
@@ -130,7 +132,7 @@ func functionsOf(t *testing.T, h hook, name string) map[string]int {
 // decisionsAt returns what the compiler has said about the function that begins at a line, and about its parameters.
 func decisionsAt(report, file string, line int) (decisions []string) {
 	pattern := regexp.MustCompile(fmt.Sprintf(`(?m)/%s:%d(?::\d+)?: (can inline [\w(*).]+|leaking param.*|moved to heap.*)$`, regexp.QuoteMeta(file), line))
-	isLiteral := regexp.MustCompile(`\.(func|deferwrap)\d+$`) // that a hook defers
+	isLiteral := regexp.MustCompile(`\.(func|deferwrap)\d+$`) // a function literal that a hook defers
 	for _, match := range pattern.FindAllStringSubmatch(report, -1) {
 		if !isLiteral.MatchString(match[1]) {
 			decisions = append(decisions, match[1])
@@ -140,7 +142,7 @@ func decisionsAt(report, file string, line int) (decisions []string) {
 	return slices.Compact(decisions)
 }
 
-// A later release of Go may not fit a hook. It can then still be traced, but not watched.
+// A hook may not apply to a later release of Go. Programs can then still be traced, but not checked for aliasing.
 func TestHookThatDoesNotFit(t *testing.T) {
 	needHooks(t)
 	testutil.Slow(t)

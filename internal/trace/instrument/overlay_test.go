@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The values are of the form that the go command writes.
+// The inputs are values of -trimpath, as the go command passes them to a tool.
 func TestOverlayOf(t *testing.T) {
 	replaced := overlay{{original: "/src/nats/a.go", actual: "/old/1"}}
 	for trimpath, want := range map[string]overlay{

@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
-// TestRewrite shows what the compiler gets in place of the package in each archive. The files "events"
-// and "per" of an archive are the settings.
+// TestRewrite instruments the package in each archive, and compares the result with a golden file. An archive's files
+// "events" and "per" set Config.Events and Config.Per.
 func TestRewrite(t *testing.T) {
 	for _, name := range []string{"events", "generated", "hashes", "messages", "pieces"} {
 		t.Run(name, func(t *testing.T) {
@@ -24,8 +24,8 @@ func TestRewrite(t *testing.T) {
 			for _, file := range slices.Sorted(maps.Keys(changed)) {
 				got.Files = append(got.Files, txtar.File{Name: file, Data: changed[file]})
 				beforeShells, _, _ := strings.Cut(string(changed[file]), "\n/*line ")
-				if is, was := strings.Count(beforeShells, "\n"), strings.Count(string(r.texts[file]), "\n"); is != was {
-					t.Errorf("%s has %d lines, and had %d", file, is, was)
+				if linesAfter, linesBefore := strings.Count(beforeShells, "\n"), strings.Count(string(r.texts[file]), "\n"); linesAfter != linesBefore {
+					t.Errorf("%s has %d lines, and had %d", file, linesAfter, linesBefore)
 				}
 			}
 			got.Files = append(got.Files, txtar.File{Name: "notes", Data: []byte(strings.Join(slices.Compact(r.notes), "\n"))})

@@ -9,7 +9,8 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
-// Only a function that tracing keeps from being inlined is exempt from the steady count of allocations.
+// Tracing gives a small function a shell: a wrapper that keeps it inlinable. If tracing instead prevents its inlining,
+// the function is exempt from the steady count of allocations. A function that is never inlined gets neither.
 func TestShellOrExemption(t *testing.T) {
 	const (
 		hasShell = "a shell"

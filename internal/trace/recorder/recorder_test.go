@@ -30,8 +30,8 @@ func startWith(t *testing.T, size, usable int, fd uintptr) {
 	Start(unsafe.Slice((*byte)(unsafe.Pointer(&memory[0])), size), usable, fd, 64, clock, func() {})
 }
 
-// records calls do with the index of each record of a type, and its first text.
-func records(kind uint64, do func(at uint64, text string)) {
+// forEachRecord calls do with the index and the first text of each record of the given kind.
+func forEachRecord(kind uint64, do func(at uint64, text string)) {
 	for at := uint64(HeaderWords); at < words[HeaderUsed]; {
 		head := words[at]
 		texts, first := at+1+head>>NumbersShift&0xffff, head>>FirstShift&MaxText
@@ -42,12 +42,12 @@ func records(kind uint64, do func(at uint64, text string)) {
 	}
 }
 
-// totals returns events and bytes by label, of the windows that are not discarded. The label of
-// a repeat begins with "again" in the same goroutine, and otherwise with "elsewhere".
+// totals returns {events, bytes} by label, leaving out discarded windows. A repeat is an event that redoes earlier
+// work on a message. Its label begins with "again" if the same goroutine did that work, and otherwise with "elsewhere".
 func totals() map[string][2]uint64 {
 	labels, sums := make(map[uint64]string), make(map[string][2]uint64)
-	records(StackRecord, func(at uint64, label string) { labels[at] = label })
-	records(CounterRecord, func(at uint64, _ string) {
+	forEachRecord(StackRecord, func(at uint64, label string) { labels[at] = label })
+	forEachRecord(CounterRecord, func(at uint64, _ string) {
 		label := labels[words[at+CounterStack]]
 		if earlier := words[at+CounterEarlier]; earlier != 0 {
 			label = []string{"elsewhere ", "again "}[earlier&1] + label
@@ -59,18 +59,18 @@ func totals() map[string][2]uint64 {
 	return sums
 }
 
-func expect(t *testing.T, want map[string][2]uint64) {
+func expectTotals(t *testing.T, want map[string][2]uint64) {
 	t.Helper()
 	if diff := cmp.Diff(want, totals()); diff != "" {
 		t.Errorf("events and bytes (-want +got):\n%s", diff)
 	}
 }
 
-func event(label string, flags int, data []byte, key uint64) {
+func recordEvent(label string, flags int, data []byte, key uint64) {
 	End(Begin(flags), label, flags, len(data), data, key)
 }
 
-func elsewhere(work func()) {
+func inOtherGoroutine(work func()) {
 	var done sync.WaitGroup
 	done.Go(work)
 	done.Wait()
@@ -78,10 +78,10 @@ func elsewhere(work func()) {
 
 func TestMinimumSize(t *testing.T) {
 	start(t, 1<<20)
-	event("decode", Decode, make([]byte, 63), 0)
-	event("decode", Decode, make([]byte, 64), 0)
-	event("verify", AnySize, make([]byte, 32), 0)
-	expect(t, map[string][2]uint64{"decode": {1, 64}, "verify": {1, 32}})
+	recordEvent("decode", Decode, make([]byte, 63), 0)
+	recordEvent("decode", Decode, make([]byte, 64), 0)
+	recordEvent("verify", AnySize, make([]byte, 32), 0)
+	expectTotals(t, map[string][2]uint64{"decode": {1, 64}, "verify": {1, 32}})
 }
 
 func TestOnlyTotals(t *testing.T) {
@@ -91,8 +91,8 @@ func TestOnlyTotals(t *testing.T) {
 	start(t, 1<<20)
 	Return(Call())
 	Allocate(100)
-	event("decode", Decode, make([]byte, 64), 0)
-	expect(t, map[string][2]uint64{"decode": {1, 64}})
+	recordEvent("decode", Decode, make([]byte, 64), 0)
+	expectTotals(t, map[string][2]uint64{"decode": {1, 64}})
 	if minimumMove != never || words[HeaderCopies] != 0 {
 		t.Error("copies are counted")
 	}
@@ -114,11 +114,11 @@ func TestConcurrentCountsAreExact(t *testing.T) {
 		})
 	}
 	all.Wait()
-	expect(t, map[string][2]uint64{CopyLabel: {4000, 400_000}})
+	expectTotals(t, map[string][2]uint64{CopyLabel: {4000, 400_000}})
 	if words[HeaderCalls] != 4000 {
 		t.Errorf("%d calls, want 4000", words[HeaderCalls])
 	}
-	records(CounterRecord, func(at uint64, _ string) {
+	forEachRecord(CounterRecord, func(at uint64, _ string) {
 		if kind := words[words[at+CounterWindow]+WindowKind]; kind != CallsWindow {
 			t.Errorf("a call's copy is in a window of kind %d", kind)
 		}
@@ -127,30 +127,30 @@ func TestConcurrentCountsAreExact(t *testing.T) {
 
 func TestRepeats(t *testing.T) {
 	wire := bytes.Repeat([]byte("0123456789"), 100)
-	middle := slices.Clone(wire)
-	middle[333]++
-	decode := func(data []byte) { event("decode", Decode, data, 0) }
+	oneByteChanged := slices.Clone(wire)
+	oneByteChanged[333]++
+	decode := func(data []byte) { recordEvent("decode", Decode, data, 0) }
 	for name, test := range map[string]struct {
 		then func()
 		want string
 	}{
 		"same bytes":              {func() { decode(wire) }, "again decode"},
 		"a copy, same goroutine":  {func() { decode(slices.Clone(wire)) }, "again decode"},
-		"same memory, elsewhere":  {func() { elsewhere(func() { decode(wire) }) }, "elsewhere decode"},
-		"a copy, elsewhere":       {func() { elsewhere(func() { decode(slices.Clone(wire)) }) }, ""},
-		"one byte differs":        {func() { decode(middle) }, ""},
+		"same memory, elsewhere":  {func() { inOtherGoroutine(func() { decode(wire) }) }, "elsewhere decode"},
+		"a copy, elsewhere":       {func() { inOtherGoroutine(func() { decode(slices.Clone(wire)) }) }, ""},
+		"one byte differs":        {func() { decode(oneByteChanged) }, ""},
 		"the next message":        {func() { Call(); decode(wire) }, ""},
-		"encoded to what it was":  {func() { event("encode", Encode, slices.Clone(wire), 0) }, "again encode"},
-		"another kind of work":    {func() { event("hash", 0, wire, 0) }, ""},
+		"encoded to what it was":  {func() { recordEvent("encode", Encode, slices.Clone(wire), 0) }, "again encode"},
+		"another kind of work":    {func() { recordEvent("hash", 0, wire, 0) }, ""},
 		"inside of another codec": {func() { Begin(Decode); decode(wire) }, ""},
-		"same key":                {func() { event("mac", 0, wire, Key(0, "k")); event("mac", 0, wire, Key(0, []byte("k"))) }, "again mac"},
-		"other key":               {func() { event("mac", 0, wire, Key(0, "k")); event("mac", 0, wire, Key(0, "l")) }, ""},
-		"other seed":              {func() { event("crc", 0, wire, Key(0, 1)); event("crc", 0, wire, Key(0, 2)) }, ""},
-		"verified after signing":  {func() { event("sign", 0, wire, 0); event("verify", 0, wire, 0) }, ""},
+		"same key":                {func() { recordEvent("mac", 0, wire, Key(0, "k")); recordEvent("mac", 0, wire, Key(0, []byte("k"))) }, "again mac"},
+		"other key":               {func() { recordEvent("mac", 0, wire, Key(0, "k")); recordEvent("mac", 0, wire, Key(0, "l")) }, ""},
+		"other seed":              {func() { recordEvent("crc", 0, wire, Key(0, 1)); recordEvent("crc", 0, wire, Key(0, 2)) }, ""},
+		"verified after signing":  {func() { recordEvent("sign", 0, wire, 0); recordEvent("verify", 0, wire, 0) }, ""},
 		"equal messages in a worker": {func() {
-			elsewhere(func() {
+			inOtherGoroutine(func() {
 				for range 2 {
-					decode(middle)
+					decode(oneByteChanged)
 				}
 			})
 		}, ""},
@@ -171,7 +171,8 @@ func TestRepeats(t *testing.T) {
 	}
 }
 
-// A repeat shows that an input was fingerprinted.
+// When a loop decodes ever shorter tails of a large buffer, only the first is fingerprinted. The test can tell because
+// only a fingerprinted input is counted as a repeat.
 func TestCursorIsFingerprintedOnce(t *testing.T) {
 	const size, steps = 64 << 10, 4
 	start(t, 1<<20)
@@ -179,13 +180,13 @@ func TestCursorIsFingerprintedOnce(t *testing.T) {
 	block := make([]byte, size)
 	for range 2 {
 		for i := range steps {
-			event("sample", Decode, block[100*i:], 0)
+			recordEvent("sample", Decode, block[100*i:], 0)
 		}
 	}
-	for range 2 { // another stack, which takes the rest for a payload
-		event("payload", Decode, block[1000:], 0)
+	for range 2 { // at another call stack, a tail is fingerprinted again
+		recordEvent("payload", Decode, block[1000:], 0)
 	}
-	expect(t, map[string][2]uint64{
+	expectTotals(t, map[string][2]uint64{
 		"sample": {2 * steps, 2 * (steps*size - 600)}, "again sample": {1, size},
 		"payload": {2, 2 * (size - 1000)}, "again payload": {1, size - 1000},
 	})
@@ -194,23 +195,23 @@ func TestCursorIsFingerprintedOnce(t *testing.T) {
 func TestNoRepeatWithoutMessages(t *testing.T) {
 	start(t, 1<<20)
 	wire := make([]byte, 100)
-	event("decode", Decode, wire, 0)
-	event("decode", Decode, wire, 0)
-	expect(t, map[string][2]uint64{"decode": {2, 200}})
+	recordEvent("decode", Decode, wire, 0)
+	recordEvent("decode", Decode, wire, 0)
+	expectTotals(t, map[string][2]uint64{"decode": {2, 200}})
 }
 
-// Work that has fallen out of the table is no repeat, and takes no more memory.
+// When distinct inputs overflow the table recentWork, none is mistaken for a repeat, and the trace does not grow.
 func TestEviction(t *testing.T) {
 	start(t, 1<<20)
 	Call()
 	wire, used := make([]byte, 64), 0
 	for i := range 4 * len(recentWork) {
 		wire[0], wire[1], wire[2] = byte(i), byte(i>>8), byte(i>>16)
-		if event("decode", Decode, wire, 0); i == 0 {
+		if recordEvent("decode", Decode, wire, 0); i == 0 {
 			used = Used()
 		}
 	}
-	expect(t, map[string][2]uint64{"decode": {uint64(4 * len(recentWork)), uint64(4 * 64 * len(recentWork))}})
+	expectTotals(t, map[string][2]uint64{"decode": {uint64(4 * len(recentWork)), uint64(4 * 64 * len(recentWork))}})
 	if Used() != used {
 		t.Errorf("the trace grew from %d to %d bytes", used, Used())
 	}
@@ -221,10 +222,10 @@ func TestWrapperIsRecordedUnlessItDelegates(t *testing.T) {
 	wire := make([]byte, 1000)
 	for _, inner := range []int{1000, 63} {
 		call := Begin(Decode | Wrapper)
-		event("json", Decode, wire[:inner], 0)
+		recordEvent("json", Decode, wire[:inner], 0)
 		End(call, "wrapper", Decode|Wrapper, len(wire), wire, 0)
 	}
-	expect(t, map[string][2]uint64{"json": {1, 1000}, "wrapper": {1, 1000}})
+	expectTotals(t, map[string][2]uint64{"json": {1, 1000}, "wrapper": {1, 1000}})
 }
 
 func TestPieces(t *testing.T) {
@@ -251,10 +252,10 @@ func TestPieces(t *testing.T) {
 	sum(1)
 	write("never closed", 100)
 	write("never closed", 100)
-	expect(t, map[string][2]uint64{"small pieces": {1, 200}, "same digest": {1, 200}, "again same digest": {1, 200}, "never closed": {1, 200}})
+	expectTotals(t, map[string][2]uint64{"small pieces": {1, 200}, "same digest": {1, 200}, "again same digest": {1, 200}, "never closed": {1, 200}})
 }
 
-// Only what the timer covers is kept, and the set-up of many runs takes the room of one.
+// Only events while the benchmark's timer runs are kept, and repeated runs reuse the same counters.
 func TestBenchmarkWindows(t *testing.T) {
 	start(t, 1<<20)
 	const name = "BenchmarkX"
@@ -266,35 +267,36 @@ func TestBenchmarkWindows(t *testing.T) {
 		Move(100)
 		SetTimer(name, false)
 		Move(10_000)
-		paused := minimumMove
-		if SetTimer(name, true); paused != never || minimumMove != 64 {
-			t.Fatalf("memmove counts from %d bytes while the timer is stopped, and from %d after", paused, minimumMove)
+		minimumWhilePaused := minimumMove
+		if SetTimer(name, true); minimumWhilePaused != never || minimumMove != 64 {
+			t.Fatalf("memmove counts from %d bytes while the timer is stopped, and from %d after",
+				minimumWhilePaused, minimumMove)
 		}
 		EndRun(name, 2+run, 0, false, false)
 		Move(100_000)
 	}
 	Result(name)
 	ResetTimer("BenchmarkNext", true)
-	expect(t, map[string][2]uint64{CopyLabel: {1, 100}})
-	if records(CounterRecord, func(uint64, string) { counters++ }); counters != 2 {
+	expectTotals(t, map[string][2]uint64{CopyLabel: {1, 100}})
+	if forEachRecord(CounterRecord, func(uint64, string) { counters++ }); counters != 2 {
 		t.Errorf("%d counters for 2 stacks", counters)
 	}
 }
 
-// tree copies at each of its 2^depth leaves, by another path each.
-func tree(depth int) {
+// copyAtLeaves records 2^depth copies, each with a different call stack.
+func copyAtLeaves(depth int) {
 	if depth == 0 {
 		Move(64)
 		return
 	}
-	tree(depth - 1)
-	tree(depth - 1)
+	copyAtLeaves(depth - 1)
+	copyAtLeaves(depth - 1)
 }
 
 func TestRecursionDoesNotFillTheTable(t *testing.T) {
 	start(t, MaxSize)
-	tree(16)
-	expect(t, map[string][2]uint64{CopyLabel: {1 << 16, 64 << 16}})
+	copyAtLeaves(16)
+	expectTotals(t, map[string][2]uint64{CopyLabel: {1 << 16, 64 << 16}})
 	if slotsUsed > slotCount/6 {
 		t.Errorf("%d of %d slots are used", slotsUsed, slotCount)
 	}
@@ -310,7 +312,7 @@ func TestNoRoom(t *testing.T) {
 		} else {
 			startWith(t, MaxSize, 16<<10, fd)
 		}
-		tree(10)
+		copyAtLeaves(10)
 		if counted, lost := totals()[CopyLabel][0], words[HeaderLost]; counted == 0 || lost == 0 || counted+lost != 1<<10 {
 			t.Errorf("%s: %d events counted and %d lost, want some of each and 1024 in all", name, counted, lost)
 		}
@@ -324,7 +326,7 @@ func TestFileGrowsBeforeItIsTouched(t *testing.T) {
 	}
 	defer f.Close()
 	startWith(t, MaxSize, 8*HeaderWords, f.Fd())
-	tree(10)
+	copyAtLeaves(10)
 	info, err := f.Stat()
 	if grown := int(info.Size()) + 8*HeaderWords; err != nil || grown < Used() || grown > Used()+growthBytes {
 		t.Errorf("the file has %d bytes for a trace of %d: %v", grown, Used(), err)
@@ -381,11 +383,12 @@ func TestAllocationsYieldTheLastRoom(t *testing.T) {
 
 func TestRunningChecksum(t *testing.T) {
 	start(t, 1<<20)
-	// Two streams take turns, and then a third begins with a value that the first had.
+	// Each step is a checksum before and after an update. Two streams alternate, and then a third starts from a value
+	// that the first once had.
 	for _, step := range [][2]uint64{{0, 1}, {0, 7}, {1, 2}, {7, 8}, {2, 3}, {1, 9}} {
 		EndUpdate(Begin(0), "hash", make([]byte, 100), 0, step[0], step[1])
 	}
-	expect(t, map[string][2]uint64{"hash": {3, 600}})
+	expectTotals(t, map[string][2]uint64{"hash": {3, 600}})
 }
 
 func TestLineOf(t *testing.T) {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The compiler names an inlined literal after all calls around it, including the runner of an outer shell.
+// The name of an inlined function literal includes all calls around it. With nested shells (see the package comment),
+// that includes the outer shell's msgpath_run_ function.
 func TestFoldOfNestedShells(t *testing.T) {
 	stack := []string{
 		"runtime.msgpath_End",
