@@ -49,7 +49,7 @@ func BenchmarkCodec(b *testing.B) {}
 package other
 `
 
-func TestWhatAChangeReaches(t *testing.T) {
+func TestWhatAChangeAffects(t *testing.T) {
 	dir := t.TempDir()
 	if err := txtar.Write(txtar.Parse([]byte(shopArchive)), dir); err != nil {
 		t.Fatal(err)

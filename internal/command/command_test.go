@@ -23,7 +23,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-func TestFailure(t *testing.T) {
+func TestOutputOfFailingCommand(t *testing.T) {
 	const script = "echo partial; echo cause >&2; exit 3"
 	out, err := Output(t.Context(), "", nil, "/bin/sh", "-c", script)
 	if _, ran := errors.AsType[*exec.ExitError](err); !ran || string(out) != "partial\n" || err.Error() != "sh -c "+script+": exit status 3\ncause" {

@@ -11,7 +11,7 @@ import (
 
 // A lock file may list optional series, such as those with +waku or +line. A run may lack all optional series of one
 // kind, but it fails if it lacks only some of them.
-func TestSeriesThatRunOnRequest(t *testing.T) {
+func TestMissingOptionalSeries(t *testing.T) {
 	const plain, waku, line = "macro zerocopy", "macro zerocopy+waku", "mesh zerocopy+line"
 	all := []string{plain, waku, "macro raw+waku", line, "mesh raw+line"}
 	lockOf := func(series ...string) verdict.Record {
@@ -48,7 +48,7 @@ func TestSeriesThatRunOnRequest(t *testing.T) {
 }
 
 // A call site that no longer does any work has no sample. That must not count as a missing metric.
-func TestSharesOfSitesAreNotRequired(t *testing.T) {
+func TestPerSiteMetricsAreNotRequired(t *testing.T) {
 	series := verdict.Series{Scenario: "mesh", Path: "zerocopy"}
 	r := verdict.Record{Samples: []verdict.Sample{
 		{Series: series, Run: 1, Metric: verdict.DeliveryDecodes},

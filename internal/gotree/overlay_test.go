@@ -31,7 +31,7 @@ func TestRealPathIgnoresHowTheDirectoryWasEntered(t *testing.T) {
 	}
 }
 
-func TestUserOverlayThroughALink(t *testing.T) {
+func TestUserOverlayThroughSymlink(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

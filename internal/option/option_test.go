@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestError(t *testing.T) {
+func TestErrorsNameTheirFields(t *testing.T) {
 	errs := []error{io.EOF, nil}
 	report := Reporter(&errs, "node: options")
 	report(At("Listen", 2), "%q requires %s and %s: %w", "TLS", Field("TLS"), Field("Other"), io.ErrClosedPipe)

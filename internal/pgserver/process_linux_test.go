@@ -10,7 +10,7 @@ import (
 )
 
 // A server runs in Options.Folder, and on as many processors as Options.CPUs says.
-func TestOptions(t *testing.T) {
+func TestFolderAndCPUOptions(t *testing.T) {
 	postgrestest.Require(t)
 	folder := worldReadableDir(t)
 	s, err := pgserver.Options{Folder: folder, CPUs: 1}.Launch(t.Context())

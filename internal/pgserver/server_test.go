@@ -74,7 +74,7 @@ func TestLongTMPDIR(t *testing.T) {
 	}
 }
 
-func TestDatabasesAreApart(t *testing.T) {
+func TestDatabasesAreIsolated(t *testing.T) {
 	a, b := postgrestest.Database(t), postgrestest.Database(t)
 	createTable(t, a)
 	createTable(t, b)

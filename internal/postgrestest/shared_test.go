@@ -18,7 +18,7 @@ func (f *fakeTB) Skipf(format string, a ...any)  { f.ended = "skip: " + fmt.Spri
 func (f *fakeTB) Fatalf(format string, a ...any) { f.ended = "fatal: " + fmt.Sprintf(format, a...) }
 
 // Without PostgreSQL, a test is skipped with a prominent message, or fails if MSGPATH_REQUIRE_POSTGRES is set.
-func TestNeed(t *testing.T) {
+func TestSkipOrFail(t *testing.T) {
 	for required, want := range map[string]string{"": "skip: NOT CHECKED", "1": "fatal: PostgreSQL is required"} {
 		t.Setenv("MSGPATH_REQUIRE_POSTGRES", required)
 		var f fakeTB

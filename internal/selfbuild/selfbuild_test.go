@@ -46,7 +46,7 @@ func TestLocate(t *testing.T) {
 	}
 }
 
-func TestInherited(t *testing.T) {
+func TestInheritedSettings(t *testing.T) {
 	flags, env := Source{buildSettings: []debug.BuildSetting{
 		{Key: "-tags", Value: "other"}, {Key: "-trimpath", Value: "true"}, {Key: "CGO_ENABLED", Value: "0"}, {Key: "GOAMD64", Value: "v3"},
 	}}.inheritedSettings()

@@ -190,7 +190,7 @@ func decode(b []byte, isCopied bool) []byte {
 	checkMarks(t, c, Traces{FewerCopies: linesOf(c, 7, 10, 13, 16, 19)})
 }
 
-func TestLostCopyExplainsTheTraces(t *testing.T) {
+func TestRemovedCopyExplainsFewerTracedCopies(t *testing.T) {
 	c := changeOf(t, `-- f.go --
 package shapes
 import ("bytes"; "crypto/sha256"; "io")
@@ -268,7 +268,7 @@ func (f *frame) As[T any]() []byte { `+atMethod+`
 }`+removedCopy), Traces{})
 }
 
-func TestObstacles(t *testing.T) {
+func TestSearchDespiteErrorsAndUnusualCode(t *testing.T) {
 	tests := map[string]string{
 		"an error in the function": `-- f.go --
 package shapes
@@ -363,7 +363,7 @@ const Size = C.SIZE
 	checkMarks(t, c, Traces{})
 }
 
-func TestOnlyUnknownCallsCanBeCleared(t *testing.T) {
+func TestOnlyArgumentsOfUnknownCallsCanSkipReview(t *testing.T) {
 	c := changeOf(t, `-- f.go --
 package shapes
 var kept []byte
@@ -388,7 +388,7 @@ func AlsoKept(b []byte, use func([]byte)) {
 	}
 }
 
-func TestCallThatRunsLaterCannotBeCleared(t *testing.T) {
+func TestAsynchronousCallAlwaysNeedsReview(t *testing.T) {
 	c := changeOf(t, `-- f.go --
 package shapes
 import "time"

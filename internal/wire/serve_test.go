@@ -77,7 +77,7 @@ func TestSilentStream(t *testing.T) {
 
 // A client that writes its whole request before it reads gets the refusal, however large the request is
 // compared with the muxer's window.
-func TestRefusalReachesAWriter(t *testing.T) {
+func TestRefusalReachesClientThatIsStillWriting(t *testing.T) {
 	t.Parallel()
 	client, server, _ := serveEcho(t, time.Minute, NewLimiter(1e-9, 1))
 	for _, want := range []string{"frame of 1048576 bytes, at most 100", "rate limit"} {

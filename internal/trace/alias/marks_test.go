@@ -105,7 +105,7 @@ func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string
 }
 
 // Run reuses the binary that Marked has built to find out which functions a benchmark enters.
-func TestOneBuildServesBoth(t *testing.T) {
+func TestMarkedAndRunShareOneBuild(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
 	c := changeOf(t, markedArchive)
@@ -129,7 +129,7 @@ func TestOneBuildServesBoth(t *testing.T) {
 
 // The aliasing check and traced builds must share the cached standard library. The test compares build IDs, which
 // begin with the key in the build cache.
-func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
+func TestStandardLibraryIsSharedWithTracedBuilds(t *testing.T) {
 	if slices.Contains(gobuild.Default.ReleaseTags, "go1.28") {
 		t.Skip("from Go 1.28 on, go list shows the build IDs of type information, which depend on the name of GOROOT")
 	}

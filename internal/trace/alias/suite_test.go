@@ -63,7 +63,7 @@ func BenchmarkOne(*testing.B) {}
 }
 
 // The check must find the bug in mailer.txtar despite an obstacle: a hanging test, 800 other tests, or a crash.
-func TestLongSuites(t *testing.T) {
+func TestBugIsFoundInDifficultSuites(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
 	var manyTests strings.Builder
@@ -136,7 +136,7 @@ func Scratch(size int) []byte {
 }
 
 // A new test reaches an old bug, which the code before the change shows only in another test. It is not reported.
-func TestOldFaultOfAnotherTest(t *testing.T) {
+func TestOldBugReachedByNewTestIsNotReported(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
 	const code = `-- f.go --

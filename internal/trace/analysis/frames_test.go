@@ -40,7 +40,7 @@ func TestTraceFrames(t *testing.T) {
 	}
 }
 
-func TestLibraryIn(t *testing.T) {
+func TestLibraryPackageIn(t *testing.T) {
 	b := build{mainModule: "relay"}
 	for _, test := range [][3]string{ // directory, root of the standard library, expected package
 		{"/go/src/sync", "/go/src/", "sync"},

@@ -74,7 +74,7 @@ func TestTestBinaryOfACommand(t *testing.T) {
 
 // Older versions of msgpath noted every --event as "added". Only the linker's "untraced" note said that the program
 // lacked the event's function.
-func TestEventsOfEarlierBuilds(t *testing.T) {
+func TestAddedEventsInOlderTraces(t *testing.T) {
 	n := newNotes()
 	n.parse("added\tdecode=main.F\nadded\tdecode=x.G\nuntraced\tdecode=x.G\tis in no package of this program\n")
 	added, unmatched := n.addedEvents()

@@ -31,7 +31,7 @@ func TestPackageIsNeverSilentlyUntraced(t *testing.T) {
 
 // Only a compile error may cause a retry with less instrumentation. After a transient failure such as a kill, the go
 // command would cache the less instrumented package.
-func TestOnlyADiagnosticReducesInstrumentation(t *testing.T) {
+func TestOnlyACompileErrorReducesInstrumentation(t *testing.T) {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skip(err)

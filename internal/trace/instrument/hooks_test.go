@@ -59,7 +59,7 @@ func needHooks(t *testing.T) {
 
 // A hook is an edit of a standard library function for the aliasing check. It must not affect inlining or escape
 // analysis, because that would change what the function's callers allocate.
-func TestHooksLeaveTheCompilersDecisionsAlone(t *testing.T) {
+func TestHooksDoNotChangeInliningOrEscapes(t *testing.T) {
 	needHooks(t)
 	testutil.Slow(t)
 	t.Run("installed", func(t *testing.T) { compareDecisions(t, "") })

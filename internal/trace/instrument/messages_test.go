@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestPerNames(t *testing.T) {
+func TestPerFlagMatchesFunctionNames(t *testing.T) {
 	const text = "package relay\nfunc handle() {}\nfunc (t *Topic) validate() {}\nfunc (s Set[T]) add() {}\n"
 	for per, want := range map[string]string{
 		"handle": "handle", "relay.handle": "handle", "example.org/go-relay/v2.handle": "handle", "go-relay.handle": "handle",

@@ -173,7 +173,7 @@ func TestRepeats(t *testing.T) {
 
 // When a loop decodes ever shorter tails of a large buffer, only the first is fingerprinted. The test can tell because
 // only a fingerprinted input is counted as a repeat.
-func TestCursorIsFingerprintedOnce(t *testing.T) {
+func TestShrinkingTailIsFingerprintedOnce(t *testing.T) {
 	const size, steps = 64 << 10, 4
 	start(t, 1<<20)
 	Call()
@@ -228,7 +228,7 @@ func TestWrapperIsRecordedUnlessItDelegates(t *testing.T) {
 	expectTotals(t, map[string][2]uint64{"json": {1, 1000}, "wrapper": {1, 1000}})
 }
 
-func TestPieces(t *testing.T) {
+func TestHashWrittenInPiecesIsOneEvent(t *testing.T) {
 	start(t, 1<<20)
 	Call()
 	var whole [WholeWords]uint64
@@ -305,7 +305,7 @@ func TestRecursionDoesNotFillTheTable(t *testing.T) {
 	}
 }
 
-func TestNoRoom(t *testing.T) {
+func TestFullTraceCountsLostEvents(t *testing.T) {
 	for name, fd := range map[string]uintptr{"the memory is full": 0, "the disk is full": ^uintptr(0)} {
 		if fd == 0 {
 			start(t, 16<<10)
@@ -366,7 +366,7 @@ func TestUnreadOfChangingBuffer(t *testing.T) {
 	}
 }
 
-func TestAllocationsYieldTheLastRoom(t *testing.T) {
+func TestAllocationsAreDroppedFirstWhenTraceFills(t *testing.T) {
 	start(t, 1<<16)
 	for i := 0; words[currentWindow+WindowAllocations] == 1; i++ {
 		if i > 1000 {
