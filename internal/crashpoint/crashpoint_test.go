@@ -24,7 +24,8 @@ func TestPass(t *testing.T) {
 		cmd.Env = append(os.Environ(), Variable+"="+point)
 		err := cmd.Run()
 		exit, _ := errors.AsType[*exec.ExitError](err)
-		if got := exit != nil && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL; got != wantKilled || !wantKilled && err != nil {
+		got := exit != nil && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
+		if got != wantKilled || !wantKilled && err != nil {
 			t.Errorf("%s: killed %v, want %v; %v", point, got, wantKilled, err)
 		}
 	}

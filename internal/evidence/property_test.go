@@ -88,7 +88,8 @@ func randomPair(
 			}
 		}
 	}
-	after, column = before.clone(), random.IntN(len(columns))
+	after = before.clone()
+	column = random.IntN(len(columns))
 	worse := after.rows[random.IntN(len(after.rows))]
 	for _, r := range after.rows {
 		if r.name == worse.name && (everyRun || r.run == worse.run) {

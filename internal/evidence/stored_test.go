@@ -67,7 +67,8 @@ func TestDamagedJSONAndLocksNeverPass(t *testing.T) {
 		}
 		var files []string
 		for _, text := range damagedLines(serialized(verdict.WriteJSON, worse(2)), jsonWord) {
-			if text = trailingComma.ReplaceAllString(text, "$1"); json.Valid([]byte(text)) {
+			text = trailingComma.ReplaceAllString(text, "$1")
+			if json.Valid([]byte(text)) {
 				files = append(files, text)
 			}
 		}
@@ -79,7 +80,8 @@ func TestDamagedJSONAndLocksNeverPass(t *testing.T) {
 			}
 		}
 		for _, before := range []verdict.Record{relayRecord(1), parsed(serialized(verdict.WriteLock, relayRecord(1)))} {
-			exitCodes, judged := exitCodesAgainst(before, false), 0
+			exitCodes := exitCodesAgainst(before, false)
+			judged := 0
 			if codes := exitCodes(relayRecord(2)); slices.Max(codes) != verdict.ExitOK {
 				t.Fatalf("exit codes %v without a regression", codes)
 			}

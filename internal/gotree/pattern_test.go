@@ -21,7 +21,9 @@ func TestPattern(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if benchFlag, selects := p.benchFlag([]string{"BenchmarkDecode"}), p.Selects("BenchmarkDecode/big_one"); benchFlag != tt.benchFlag || selects != tt.selects {
+		benchFlag := p.benchFlag([]string{"BenchmarkDecode"})
+		selects := p.Selects("BenchmarkDecode/big_one")
+		if benchFlag != tt.benchFlag || selects != tt.selects {
 			t.Errorf("%q: got %q and %v, want %q and %v", tt.text, benchFlag, selects, tt.benchFlag, tt.selects)
 		}
 	}

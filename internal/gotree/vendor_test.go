@@ -17,7 +17,8 @@ func writeSides(t *testing.T, archive string) (*Tree, Overlay) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, baseOverlay := txtar.Parse([]byte(archive)), make(Overlay)
+	files := txtar.Parse([]byte(archive))
+	baseOverlay := make(Overlay)
 	for i, file := range files.Files {
 		side, name, _ := strings.Cut(file.Name, "/")
 		inHead := filepath.Join(root, "head", name)

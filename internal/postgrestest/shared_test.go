@@ -22,7 +22,8 @@ func TestSkipOrFail(t *testing.T) {
 	for required, want := range map[string]string{"": "skip: NOT CHECKED", "1": "fatal: PostgreSQL is required"} {
 		t.Setenv("MSGPATH_REQUIRE_POSTGRES", required)
 		var f fakeTB
-		if skipOrFail(&f, errors.New("not installed")); !strings.HasPrefix(f.ended, want) {
+		skipOrFail(&f, errors.New("not installed"))
+		if !strings.HasPrefix(f.ended, want) {
 			t.Errorf("MSGPATH_REQUIRE_POSTGRES=%q: %q, want %q", required, f.ended, want)
 		}
 	}

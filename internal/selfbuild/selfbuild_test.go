@@ -15,7 +15,8 @@ import (
 const pseudoVersion = "v0.0.0-20200101000000-0123456789ab"
 
 func TestLocate(t *testing.T) {
-	checkout, builtAt := t.TempDir(), time.Now().Add(time.Hour)
+	checkout := t.TempDir()
+	builtAt := time.Now().Add(time.Hour)
 	if err := os.WriteFile(filepath.Join(checkout, "go.mod"), []byte("module "+modulePath), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,8 @@ func TestSlow(t *testing.T) {
 	for value, wantEnabled := range map[string]bool{"": false, "1": true} {
 		t.Setenv("MSGPATH_SLOW_TESTS", value)
 		var spy skipSpy
-		if Slow(&spy); spy.skipped == wantEnabled || SlowEnabled() != wantEnabled {
+		Slow(&spy)
+		if spy.skipped == wantEnabled || SlowEnabled() != wantEnabled {
 			t.Errorf("MSGPATH_SLOW_TESTS=%q: skipped is %v, SlowEnabled is %v", value, spy.skipped, SlowEnabled())
 		}
 	}

@@ -83,7 +83,8 @@ func TestPowerLoss(t *testing.T) {
 		t.Run(c.journal+" "+c.synchronous, func(t *testing.T) {
 			disk := powerloss.New(t)
 			promised, messages := runShop(t, disk, c.journal, c.synchronous)
-			violations, operations := 0, disk.Len()
+			violations := 0
+			operations := disk.Len()
 			for seed := range uint64(losses) {
 				r := rand.New(rand.NewPCG(seed, 1))
 				lossAt := r.IntN(operations + 1)

@@ -42,7 +42,8 @@ func TestPostgresKilled(t *testing.T) {
 	}
 	defer pool.Close()
 	db := onPostgres(pool)
-	killDue, nextKillAt := make(chan struct{}, kills+1), messagesPerKill
+	killDue := make(chan struct{}, kills+1)
+	nextKillAt := messagesPerKill
 	l := &ledger{onChange: func(p promises) {
 		if len(p.accepted) == nextKillAt {
 			nextKillAt += messagesPerKill
@@ -54,7 +55,8 @@ func TestPostgresKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	began, ended := time.Now(), make(chan error)
+	began := time.Now()
+	ended := make(chan error)
 	go func() {
 		var err error
 		for range kills {

@@ -109,7 +109,8 @@ func TestMarkedAndRunShareOneBuild(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
 	c := changeOf(t, markedArchive)
-	o, builds := optionsFor(t, c), 0
+	o := optionsFor(t, c)
+	builds := 0
 	o.HeadGo = func(program string) gotree.GoCommand {
 		builds++
 		return idleGo(program)
@@ -148,7 +149,8 @@ func TestStandardLibraryIsSharedWithTracedBuilds(t *testing.T) {
 		}
 		return ids
 	}
-	o, watched := optionsFor(t, c), ""
+	o := optionsFor(t, c)
+	watched := ""
 	o.HeadGo = func(program string) gotree.GoCommand {
 		return func(_ context.Context, _ string, env, args []string) error {
 			overlay := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-overlay=") })

@@ -66,7 +66,9 @@ func (s *script) start(_ context.Context, j job, limit time.Duration) (process, 
 			status = s.runCase(&p, name, &room)
 		}
 		if p.took > limit {
-			p.took, p.timedOut, status = limit, true, gotree.Running
+			p.took = limit
+			p.timedOut = true
+			status = gotree.Running
 		}
 		p.latestCase = gotree.Case{Name: name, Status: status}
 		p.cases[len(p.cases)-1] = p.latestCase
@@ -84,7 +86,8 @@ func (s *script) runCase(p *process, name string, room *int) gotree.Status {
 	for _, trait := range s.traits[name] {
 		var roomNeeded int
 		if _, err := fmt.Sscanf(trait, "room=%d", &roomNeeded); err == nil {
-			if *room -= roomNeeded; *room < 0 {
+			*room -= roomNeeded
+			if *room < 0 {
 				p.isFull, p.casesWhenFull = true, slices.Clone(p.cases)
 			}
 		}

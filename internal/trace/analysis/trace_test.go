@@ -33,12 +33,14 @@ func TestTruncatedTraceIsRefused(t *testing.T) {
 
 // A trace may be read while it is being written. A benchmark must not be valid until it has all its iterations.
 func TestTraceInProgress(t *testing.T) {
-	data, valid := exampleTrace(t), 0
+	data := exampleTrace(t)
+	valid := 0
 	for used := recorder.HeaderWords; used <= len(data)/8; used++ {
 		binary.LittleEndian.PutUint64(data[8*recorder.HeaderUsed:], uint64(used))
 		trace, err := Read(data)
 		if err == nil && trace.Runs[0].Unit == Iteration && trace.Runs[0].Invalid == "" {
-			if valid++; trace.Runs[0].Messages != 100 {
+			valid++
+			if trace.Runs[0].Messages != 100 {
 				t.Errorf("with %d words: %d messages", used, trace.Runs[0].Messages)
 			}
 		}
@@ -131,7 +133,8 @@ func TestSteadyCount(t *testing.T) {
 	} {
 		test.chain.Frames = append(test.chain.Frames, own)
 		r := Run{Chains: []Chain{test.chain, {Event: "decode", Count: 100, Bytes: 100_000, Frames: []Frame{own}}}}
-		if r.setSteady(100, 0); r.Chains[0].Steady != test.want || r.Size != 1000 {
+		r.setSteady(100, 0)
+		if r.Chains[0].Steady != test.want || r.Size != 1000 {
 			t.Errorf("%s: steady count %v and size %v, want %v and 1000", name, r.Chains[0].Steady, r.Size, test.want)
 		}
 	}

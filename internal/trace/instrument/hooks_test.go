@@ -116,7 +116,8 @@ func functionsOf(t *testing.T, h hook, name string) map[string]int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	edited, lines := string(h.edit(text)), make(map[string]int)
+	edited := string(h.edit(text))
+	lines := make(map[string]int)
 	for _, d := range file.Syntax.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if ok && !strings.Contains(edited, string(text[file.Offset(f.Pos()):file.Offset(f.End())])) {

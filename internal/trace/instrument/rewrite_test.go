@@ -24,7 +24,8 @@ func TestRewrite(t *testing.T) {
 			for _, file := range slices.Sorted(maps.Keys(changed)) {
 				got.Files = append(got.Files, txtar.File{Name: file, Data: changed[file]})
 				beforeShells, _, _ := strings.Cut(string(changed[file]), "\n/*line ")
-				if linesAfter, linesBefore := strings.Count(beforeShells, "\n"), strings.Count(string(r.texts[file]), "\n"); linesAfter != linesBefore {
+				linesAfter, linesBefore := strings.Count(beforeShells, "\n"), strings.Count(string(r.texts[file]), "\n")
+				if linesAfter != linesBefore {
 					t.Errorf("%s has %d lines, and had %d", file, linesAfter, linesBefore)
 				}
 			}

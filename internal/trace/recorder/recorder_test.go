@@ -204,10 +204,12 @@ func TestNoRepeatWithoutMessages(t *testing.T) {
 func TestEviction(t *testing.T) {
 	start(t, 1<<20)
 	Call()
-	wire, used := make([]byte, 64), 0
+	wire := make([]byte, 64)
+	used := 0
 	for i := range 4 * len(recentWork) {
 		wire[0], wire[1], wire[2] = byte(i), byte(i>>8), byte(i>>16)
-		if recordEvent("decode", Decode, wire, 0); i == 0 {
+		recordEvent("decode", Decode, wire, 0)
+		if i == 0 {
 			used = Used()
 		}
 	}
@@ -268,7 +270,8 @@ func TestBenchmarkWindows(t *testing.T) {
 		SetTimer(name, false)
 		Move(10_000)
 		minimumWhilePaused := minimumMove
-		if SetTimer(name, true); minimumWhilePaused != never || minimumMove != 64 {
+		SetTimer(name, true)
+		if minimumWhilePaused != never || minimumMove != 64 {
 			t.Fatalf("memmove counts from %d bytes while the timer is stopped, and from %d after",
 				minimumWhilePaused, minimumMove)
 		}
@@ -278,7 +281,8 @@ func TestBenchmarkWindows(t *testing.T) {
 	Result(name)
 	ResetTimer("BenchmarkNext", true)
 	expectTotals(t, map[string][2]uint64{CopyLabel: {1, 100}})
-	if forEachRecord(CounterRecord, func(uint64, string) { counters++ }); counters != 2 {
+	forEachRecord(CounterRecord, func(uint64, string) { counters++ })
+	if counters != 2 {
 		t.Errorf("%d counters for 2 stacks", counters)
 	}
 }
