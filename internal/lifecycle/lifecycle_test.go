@@ -57,17 +57,24 @@ func TestCloseBeforeStart(t *testing.T) {
 
 // Whether Start or Close comes first, Close returns only after the component has stopped.
 func TestCloseWhileStarting(t *testing.T) {
-	for range 100 {
+	for i := range 100 {
 		l := New()
 		var all sync.WaitGroup
 		all.Go(func() {
 			if ctx, end, err := l.Start(context.Background()); err == nil {
+				l.SetReady()
 				<-ctx.Done()
 				end()
 			}
 		})
+		if i%2 == 0 {
+			<-l.Ready() // otherwise Close nearly always comes first
+		}
 		for range 2 {
-			all.Go(l.Close)
+			all.Go(func() {
+				l.Close()
+				expectState(t, l, Stopped)
+			})
 		}
 		all.Wait()
 		expectState(t, l, Stopped)

@@ -3,6 +3,7 @@ package wire
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"math"
@@ -17,7 +18,8 @@ func FuzzReadFrame(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{0xff}, 12))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const limit = 64
-		r := bufio.NewReader(bytes.NewReader(b))
+		source := bytes.NewReader(b)
+		r := bufio.NewReader(source)
 		for total := 0; ; {
 			frame, err := ReadFrame(r, limit)
 			if errors.Is(err, io.EOF) && total != len(b) {
@@ -29,7 +31,10 @@ func FuzzReadFrame(f *testing.F) {
 			if len(frame) > limit {
 				t.Fatalf("%d bytes", len(frame))
 			}
-			total = len(b) - r.Buffered()
+			if want, _ := binary.Uvarint(b[total:]); uint64(len(frame)) != want {
+				t.Fatalf("a frame of %d bytes has the length prefix %d", len(frame), want)
+			}
+			total = len(b) - source.Len() - r.Buffered()
 		}
 	})
 }
