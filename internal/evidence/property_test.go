@@ -68,10 +68,8 @@ func (t table) csv() string {
 }
 
 // randomPair returns a random table, and a copy in which one column of one benchmark has doubled: in one run, or in
-// all if everyRun is set. roleFactors lists the roles that get rows, each with a multiplier for its values.
-func randomPair(
-	random *rand.Rand, columns []string, roleFactors map[string]int, everyRun bool,
-) (before, after table, column int) {
+// all if everyRun is set. roles has a multiplier for the values of each role.
+func randomPair(random *rand.Rand, columns []string, roles map[string]int, everyRun bool) (before, after table, column int) {
 	before.columns = columns
 	runs := 1 + random.IntN(2)
 	for n := range 2 + random.IntN(2) {
@@ -80,9 +78,9 @@ func randomPair(
 			for _, role := range []string{"", "all", "publisher", "receiver"} {
 				r := row{name: fmt.Sprint("Case", n), role: role, run: run}
 				for _, v := range values {
-					r.cells = append(r.cells, (v+1)*roleFactors[role])
+					r.cells = append(r.cells, (v+1)*roles[role])
 				}
-				if roleFactors[role] > 0 {
+				if roles[role] > 0 {
 					before.rows = append(before.rows, r)
 				}
 			}
@@ -178,8 +176,8 @@ func TestDamageNeverMakesAFailurePass(t *testing.T) {
 				everyRun := seed%2 == 0
 				before, after, column := randomPair(rand.New(rand.NewPCG(seed, 23)), format.columns, format.roles, everyRun)
 				// The budget from gate init limits no bytes (columns 2 and 3), and cannot notice a deleted run.
-				exitCodes := exitCodesAgainst(must(read(before)), everyRun && column < 2)
-				same, worse := exitCodes(must(read(before))), exitCodes(must(read(after)))
+				exits := exitCodesAgainst(must(read(before)), everyRun && column < 2)
+				same, worse := exits(must(read(before))), exits(must(read(after)))
 				if slices.Max(same) != verdict.ExitOK || slices.Min(worse) != verdict.ExitFailed || slices.Max(worse) != verdict.ExitFailed {
 					t.Fatalf("seed %d: exit codes %v without the regression and %v with it", seed, same, worse)
 				}
@@ -190,7 +188,7 @@ func TestDamageNeverMakesAFailurePass(t *testing.T) {
 						continue
 					}
 					judged++
-					if codes := exitCodes(record); slices.Contains(codes, verdict.ExitOK) {
+					if codes := exits(record); slices.Contains(codes, verdict.ExitOK) {
 						t.Fatalf("seed %d: exit codes %v for\n%s\nagainst\n%s", seed, codes, format.write(d), format.write(before))
 					}
 				}

@@ -80,9 +80,9 @@ func TestDamagedJSONAndLocksNeverPass(t *testing.T) {
 			}
 		}
 		for _, before := range []verdict.Record{relayRecord(1), parsed(serialized(verdict.WriteLock, relayRecord(1)))} {
-			exitCodes := exitCodesAgainst(before, false)
+			exits := exitCodesAgainst(before, false)
 			judged := 0
-			if codes := exitCodes(relayRecord(2)); slices.Max(codes) != verdict.ExitOK {
+			if codes := exits(relayRecord(2)); slices.Max(codes) != verdict.ExitOK {
 				t.Fatalf("exit codes %v without a regression", codes)
 			}
 			for _, text := range files {
@@ -91,7 +91,7 @@ func TestDamagedJSONAndLocksNeverPass(t *testing.T) {
 					continue
 				}
 				judged++
-				if codes := exitCodes(after); slices.Contains(codes, verdict.ExitOK) {
+				if codes := exits(after); slices.Contains(codes, verdict.ExitOK) {
 					t.Fatalf("seed %d: exit codes %v for\n%s", seed, codes, text)
 				}
 			}

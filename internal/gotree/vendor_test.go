@@ -18,17 +18,17 @@ func writeSides(t *testing.T, archive string) (*Tree, Overlay) {
 		t.Fatal(err)
 	}
 	files := txtar.Parse([]byte(archive))
-	baseOverlay := make(Overlay)
+	overlay := make(Overlay)
 	for i, file := range files.Files {
 		side, name, _ := strings.Cut(file.Name, "/")
 		inHead := filepath.Join(root, "head", name)
-		switch _, isKnown := baseOverlay[inHead]; {
+		switch _, isKnown := overlay[inHead]; {
 		case side == "both":
 			files.Files[i].Name = "head/" + name
 		case side == "base":
-			baseOverlay[inHead] = filepath.Join(root, file.Name)
+			overlay[inHead] = filepath.Join(root, file.Name)
 		case !isKnown:
-			baseOverlay[inHead] = ""
+			overlay[inHead] = ""
 		}
 	}
 	if err := txtar.Write(files, root); err != nil {
@@ -39,7 +39,7 @@ func writeSides(t *testing.T, archive string) (*Tree, Overlay) {
 		t.Fatal(err)
 	}
 	t.Cleanup(head.Close)
-	return head, baseOverlay
+	return head, overlay
 }
 
 // In vendored, the change upgrades the module lib, which loses a package, and removes the module gone. The base's
@@ -136,8 +136,8 @@ func TestBaseComesFromItsOwnVendor(t *testing.T) {
 			t.Setenv("GOPROXY", "off")
 			t.Setenv("GOWORK", "")
 			t.Setenv("GOFLAGS", tt.flags)
-			head, baseOverlay := writeSides(t, strings.ReplaceAll(vendored, "HEADER", tt.header)+tt.extraFiles)
-			base, err := head.Base(t.Context(), baseOverlay)
+			head, overlay := writeSides(t, strings.ReplaceAll(vendored, "HEADER", tt.header)+tt.extraFiles)
+			base, err := head.Base(t.Context(), overlay)
 			if err != nil || base.Broken != nil {
 				t.Fatalf("got %v and the base %+v", err, base)
 			}
@@ -145,11 +145,9 @@ func TestBaseComesFromItsOwnVendor(t *testing.T) {
 			if m := base.Packages["example.org/lib"].Module; m.Source() != "v1.0.0" || m.GoVersion != "1.21" || m.IsLocal() {
 				t.Errorf("the base has %+v, want the release v1.0.0 for Go 1.21", m)
 			}
-			inBase, inHead := base.Packages["example.org/same"], head.Packages["example.org/same"]
-			if inBase.Dir != inHead.Dir || inBase.Module.Source() != inHead.Module.Source() ||
-				inBase.Module.GoVersion != inHead.Module.GoVersion {
-				t.Errorf("an unchanged module is %+v in %s, and was %+v in %s",
-					inHead.Module, inHead.Dir, inBase.Module, inBase.Dir)
+			was, is := base.Packages["example.org/same"], head.Packages["example.org/same"]
+			if was.Dir != is.Dir || was.Module.Source() != is.Module.Source() || was.Module.GoVersion != is.Module.GoVersion {
+				t.Errorf("an unchanged module is %+v in %s, and was %+v in %s", is.Module, is.Dir, was.Module, was.Dir)
 			}
 
 			binary, err := base.Build(t.Context(), Build{Package: "example.org/shop"})

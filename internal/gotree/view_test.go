@@ -42,16 +42,16 @@ same
 `
 
 func TestViewHasTheFilesOfTheBase(t *testing.T) {
-	head, baseOverlay := writeSides(t, testdataArchive)
+	head, overlay := writeSides(t, testdataArchive)
 	dir := filepath.Join(head.Dir, "wire")
 	if err := os.Symlink("../schemas", filepath.Join(dir, "linked")); err != nil {
 		t.Skip(err)
 	}
-	base, err := head.Base(t.Context(), baseOverlay)
+	base, err := head.Base(t.Context(), overlay)
 	if err != nil {
 		t.Fatal(err)
 	}
-	view, err := base.View(head.Dir, dir, slices.Collect(maps.Keys(baseOverlay)))
+	view, err := base.View(head.Dir, dir, slices.Collect(maps.Keys(overlay)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ func TestAwait(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	const lateProtocol = "/test/late"
+	const late = "/test/late"
 	// Adding a handler directly to the muxer does not notify identify, so its snapshot lacks the protocol.
-	h.Mux().AddHandler(lateProtocol, nil)
+	h.Mux().AddHandler(late, nil)
 	advertised, err := advertisedProtocols(h)
 	if err != nil || len(advertised) == 0 {
 		t.Fatalf("identified protocols: %q, %v", advertised, err)
@@ -30,15 +30,15 @@ func TestAwait(t *testing.T) {
 	if err = Await(shortCtx, h); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
-	if advertised, _ = advertisedProtocols(h); err == nil && !slices.Contains(advertised, lateProtocol) {
+	if advertised, _ = advertisedProtocols(h); err == nil && !slices.Contains(advertised, late) {
 		t.Fatalf("the wait ended while the response has only %q", advertised)
 	}
 
-	h.SetStreamHandler(lateProtocol, func(s network.Stream) { _ = s.Reset() })
+	h.SetStreamHandler(late, func(s network.Stream) { _ = s.Reset() })
 	if err := Await(t.Context(), h); err != nil {
 		t.Fatal(err)
 	}
-	if advertised, _ = advertisedProtocols(h); !slices.Contains(advertised, lateProtocol) {
-		t.Errorf("the response has %q, want %s too", advertised, lateProtocol)
+	if advertised, _ = advertisedProtocols(h); !slices.Contains(advertised, late) {
+		t.Errorf("the response has %q, want %s too", advertised, late)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func expectState(t *testing.T, l *Life, want State) {
+func expect(t *testing.T, l *Life, want State) {
 	t.Helper()
 	if got := l.State(); got != want {
 		t.Errorf("state %d, want %d", got, want)
@@ -21,26 +21,26 @@ func TestLife(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := New()
-			expectState(t, l, Idle)
+			expect(t, l, Idle)
 			parent, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			ctx, end, err := l.Start(parent)
 			if err != nil {
 				t.Fatal(err)
 			}
-			expectState(t, l, Starting)
+			expect(t, l, Starting)
 			l.SetReady()
 			<-l.Ready()
-			expectState(t, l, Running)
+			expect(t, l, Running)
 			if _, _, err := l.Start(parent); !errors.Is(err, ErrStarted) {
 				t.Errorf("second start: %v", err)
 			}
 			stop(l, cancel)
 			<-ctx.Done()
-			expectState(t, l, Stopping)
+			expect(t, l, Stopping)
 			end()
 			l.Close()
-			expectState(t, l, Stopped)
+			expect(t, l, Stopped)
 		})
 	}
 }
@@ -49,7 +49,7 @@ func TestCloseBeforeStart(t *testing.T) {
 	l := New()
 	l.Close()
 	l.Close()
-	expectState(t, l, Stopped)
+	expect(t, l, Stopped)
 	if _, _, err := l.Start(t.Context()); !errors.Is(err, ErrStarted) {
 		t.Errorf("start after close: %v", err)
 	}
@@ -73,10 +73,10 @@ func TestCloseWhileStarting(t *testing.T) {
 		for range 2 {
 			all.Go(func() {
 				l.Close()
-				expectState(t, l, Stopped)
+				expect(t, l, Stopped)
 			})
 		}
 		all.Wait()
-		expectState(t, l, Stopped)
+		expect(t, l, Stopped)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// A server runs in Options.Folder, and on as many processors as Options.CPUs says.
 func TestFolderAndCPUOptions(t *testing.T) {
 	postgrestest.Require(t)
 	folder := worldReadableDir(t)

@@ -28,7 +28,6 @@ func connect(t *testing.T, url string) *pgx.Conn {
 	return conn
 }
 
-// createTable creates the table "kept" in the database at url. It fails the test if the table exists.
 func createTable(t *testing.T, url string) {
 	t.Helper()
 	if _, err := connect(t, url).Exec(t.Context(), "CREATE TABLE kept AS SELECT 7 AS n"); err != nil {
@@ -101,7 +100,6 @@ func TestTemplate(t *testing.T) {
 	}
 }
 
-// Committed data survives both Stop and Kill.
 func TestRestart(t *testing.T) {
 	s := postgrestest.Start(t)
 	createTable(t, s.URL())

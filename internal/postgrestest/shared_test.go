@@ -7,7 +7,6 @@ import (
 	"testing"
 )
 
-// fakeTB records the message of Skipf or Fatalf.
 type fakeTB struct {
 	testing.TB
 	ended string

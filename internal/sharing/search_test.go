@@ -23,7 +23,7 @@ func changeOf(t *testing.T, archive string) *change.Change {
 	return changetest.Of(t, archive, gotree.Options{})
 }
 
-func changeFromTestdata(t *testing.T, name string) *change.Change {
+func loadChange(t *testing.T, name string) *change.Change {
 	t.Helper()
 	archive, err := os.ReadFile(filepath.Join("testdata", name+".txtar"))
 	if err != nil {
@@ -32,7 +32,7 @@ func changeFromTestdata(t *testing.T, name string) *change.Change {
 	return changeOf(t, string(archive))
 }
 
-// TestShapes searches the changes in testdata. A comment in those files marks the line of each expected finding:
+// In the files of testdata, a comment marks the line of each expected finding:
 //
 //	copy: VALUES    the base (the code before the change) copied these expressions
 //	reuse: VALUES   the base had a separate buffer for these expressions
@@ -42,7 +42,7 @@ func changeFromTestdata(t *testing.T, name string) *change.Change {
 // A second comment "says: WORDS" on the line requires WORDS in the finding's text.
 func TestShapes(t *testing.T) {
 	for _, name := range []string{"removed", "kept", "added", "iterators"} {
-		t.Run(name, func(t *testing.T) { checkMarks(t, changeFromTestdata(t, name), Traces{}) })
+		t.Run(name, func(t *testing.T) { checkMarks(t, loadChange(t, name), Traces{}) })
 	}
 }
 
@@ -62,7 +62,6 @@ func markOf(f Finding) string {
 	return "copy: " + strings.Join(values, ", ")
 }
 
-// checkMarks searches c, and compares the findings with the comments that mark them (see TestShapes).
 func checkMarks(t *testing.T, c *change.Change, traces Traces) []Finding {
 	t.Helper()
 	if len(c.Functions()) == 0 {

@@ -10,7 +10,6 @@ import (
 
 const testCounters = "example.org/counters"
 
-// tempFile returns the path of a new file that contains text.
 func tempFile(t *testing.T, text string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "a.go")

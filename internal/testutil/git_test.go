@@ -39,8 +39,7 @@ func TestIsolateGit(t *testing.T) {
 	}
 }
 
-// IsolateGit must not stat .git. The go command reruns a cached test if a file that the test looked at has changed,
-// and even git status changes .git.
+// The go command reruns a cached test if a file that the test looked at has changed, and git status changes .git.
 func TestIsolateGitKeepsTestsCached(t *testing.T) {
 	NeedGit(t)
 	name := filepath.Join(t.TempDir(), "log")

@@ -56,7 +56,6 @@ func TestReadFrameRefuses(t *testing.T) {
 	}
 }
 
-// A length prefix of 1 GiB must not make ReadFrame allocate that much before the bytes arrive.
 func TestLengthPrefixAloneReservesLittleMemory(t *testing.T) {
 	r := bufio.NewReader(strings.NewReader("\x80\x80\x80\x80\x04" + strings.Repeat("x", 5000)))
 	var before, after runtime.MemStats

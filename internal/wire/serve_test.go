@@ -17,14 +17,14 @@ import (
 
 func TestMain(m *testing.M) { p2ptest.Main(m) }
 
-const echoProtocol = "/test/echo"
+const echo = "/test/echo"
 
 // serveEcho returns a client and a server that answers with the request, or with the text of its error.
 func serveEcho(t *testing.T, timeout time.Duration, l *Limiter) (client, server host.Host, stop func()) {
 	t.Helper()
 	client, server = p2ptest.Host(t), p2ptest.Host(t)
 	stop = Serve(t.Context(), server, Service{
-		Protocol: echoProtocol, MaxRequest: 100, Timeout: timeout, Limiter: l,
+		Protocol: echo, MaxRequest: 100, Timeout: timeout, Limiter: l,
 		Respond: func(_ context.Context, req Request, w io.Writer) error {
 			if req.Err != nil {
 				req.Body = []byte(req.Err.Error())
@@ -39,7 +39,7 @@ func serveEcho(t *testing.T, timeout time.Duration, l *Limiter) (client, server 
 
 // openSilent opens a stream that the server knows of and that has no request yet.
 func openSilent(t *testing.T, client, server host.Host) network.Stream {
-	st := wiretest.Open(t, client, server, echoProtocol)
+	st := wiretest.Open(t, client, server, echo)
 	wiretest.Send(t, st, nil) // completes the protocol negotiation
 	return st
 }
@@ -81,7 +81,7 @@ func TestRefusalReachesClientThatIsStillWriting(t *testing.T) {
 	t.Parallel()
 	client, server, _ := serveEcho(t, time.Minute, NewLimiter(1e-9, 1))
 	for _, want := range []string{"frame of 1048576 bytes, at most 100", "rate limit"} {
-		st := wiretest.Open(t, client, server, echoProtocol)
+		st := wiretest.Open(t, client, server, echo)
 		wiretest.Send(t, st, make(wiretest.Fields, 1<<20).Frame())
 		if got := string(wiretest.Receive(t, st)); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
@@ -93,10 +93,10 @@ func TestExchange(t *testing.T) {
 	t.Parallel()
 	client, server, stop := serveEcho(t, time.Hour, nil)
 	ctx := p2ptest.Deadline(t)
-	if got, err := Exchange(ctx, client, server.ID(), echoProtocol, []byte("hi"), 2); err != nil || string(got) != "hi" {
+	if got, err := Exchange(ctx, client, server.ID(), echo, []byte("hi"), 2); err != nil || string(got) != "hi" {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if _, err := Exchange(ctx, client, server.ID(), echoProtocol, []byte("hi"), 1); !errors.Is(err, ErrMalformed) {
+	if _, err := Exchange(ctx, client, server.ID(), echo, []byte("hi"), 1); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a response over the limit: %v", err)
 	}
 	if _, err := Exchange(ctx, client, server.ID(), "/test/other", nil, 1); !errors.Is(err, ErrNoStream) {

@@ -51,7 +51,7 @@ func TestSteadyBytesRose(t *testing.T) {
 		"more misses of a pool": {SteadyBytesRose(before, allocated(25_000, 4000)), false},
 		"bytes became steady":   {SteadyBytesRose(before, allocated(5490, 5000)), false},
 		"and most are new":      {SteadyBytesRose(before, allocated(5510, 5000)), true},
-		"larger messages":       {SteadyBytesRose(before, allocated(10_000, 8000).withMessageSize(2000)), false},
+		"larger messages":       {SteadyBytesRose(before, allocated(10_000, 8000).withSize(2000)), false},
 	}.check(t)
 }
 

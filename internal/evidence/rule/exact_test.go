@@ -128,15 +128,15 @@ func TestByteTolerance(t *testing.T) {
 
 func TestRareBytes(t *testing.T) {
 	const eventSize = 1000
-	rareBytes := func(f format.Format, before, after float64) float64 {
+	between := func(f format.Format, before, after float64) float64 {
 		return sides(f, 0, f, 0).RareBytes(before*eventSize, []float64{before}, []float64{after})
 	}
 	numbers{
-		"the same count":    {rareBytes(format.GoTest, 0.0001, 0.0001), goTestRounding * eventSize},
-		"another b.N":       {rareBytes(format.GoTest, 0.0001, 0.0003), (0.0002 + goTestRounding) * eventSize},
-		"a count that rose": {rareBytes(format.GoTest, 0.001, 0.002), maxRareEventBytes},
-		"a new event":       {rareBytes(format.GoTest, 0, 0.0001), 0},
-		"a fixed number":    {rareBytes(format.CSV, 0.0001, 0.0003), 0},
+		"the same count":    {between(format.GoTest, 0.0001, 0.0001), goTestRounding * eventSize},
+		"another b.N":       {between(format.GoTest, 0.0001, 0.0003), (0.0002 + goTestRounding) * eventSize},
+		"a count that rose": {between(format.GoTest, 0.001, 0.002), maxRareEventBytes},
+		"a new event":       {between(format.GoTest, 0, 0.0001), 0},
+		"a fixed number":    {between(format.CSV, 0.0001, 0.0003), 0},
 	}.check(t)
 }
 

@@ -6,27 +6,27 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// withPoolMisses returns a run with 100.3 allocations per message, plus misses by a pool that had no free object.
-func withPoolMisses(misses, bytes float64) Work {
+// withMisses returns a run with 100.3 allocations per message, plus misses by a pool that had no free object.
+func withMisses(misses, bytes float64) Work {
 	pool, rest := Amount{Count: misses}, Amount{Count: 100.3}
 	return Work{Amount: Amount{Count: pool.Count + rest.Count, Bytes: bytes}, Size: 1000, Sites: []Site{{"pool", pool}, {"rest", rest}}}
 }
 
 func TestRecyclesLess(t *testing.T) {
-	before := withPoolMisses(0.1, 10_000)
+	before := withMisses(0.1, 10_000)
 	table[bool]{
-		"a tenth more bytes":  {recyclesLess(before, withPoolMisses(3.5, 11_060)), false},
-		"beyond that":         {recyclesLess(before, withPoolMisses(3.5, 11_070)), true},
-		"a few large misses":  {recyclesLess(before, withPoolMisses(0.29, 50_000)), false},
-		"every fifth message": {recyclesLess(before, withPoolMisses(0.31, 50_000)), true},
-		"larger messages":     {recyclesLess(before, withPoolMisses(3.5, 20_000).withMessageSize(2000)), false},
+		"a tenth more bytes":  {recyclesLess(before, withMisses(3.5, 11_060)), false},
+		"beyond that":         {recyclesLess(before, withMisses(3.5, 11_070)), true},
+		"a few large misses":  {recyclesLess(before, withMisses(0.29, 50_000)), false},
+		"every fifth message": {recyclesLess(before, withMisses(0.31, 50_000)), true},
+		"larger messages":     {recyclesLess(before, withMisses(3.5, 20_000).withSize(2000)), false},
 	}.check(t)
 }
 
 func TestPoolStopsRecycling(t *testing.T) {
 	runs := func(misses ...float64) (all []Work) {
 		for _, n := range misses {
-			all = append(all, withPoolMisses(n, 10_000+4000*n))
+			all = append(all, withMisses(n, 10_000+4000*n))
 		}
 		return all
 	}

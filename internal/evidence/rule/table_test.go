@@ -5,7 +5,6 @@ import (
 	"testing"
 )
 
-// A table holds the test cases of one rule, by name.
 type table[T comparable] map[string]struct{ got, want T }
 
 func (cases table[T]) check(t *testing.T) {
@@ -35,7 +34,7 @@ func work(count, steady, bytes float64) Work {
 	return Work{Amount: Amount{Count: count, Steady: steady, Bytes: bytes}, Size: 1000}
 }
 
-func (w Work) withMessageSize(size float64) Work {
-	w.Size = size
+func (w Work) withSize(messageSize float64) Work {
+	w.Size = messageSize
 	return w
 }

@@ -64,7 +64,7 @@ func TestLoopRunsMoreOften(t *testing.T) {
 		"one more field":    {loopRunsMoreOften(event.Hash, work(5.04, 1, 500), work(6, 1, 600)), true},
 		"a varying number":  {loopRunsMoreOften(event.Hash, work(5.06, 1, 500), work(6, 1, 600)), false},
 		"more chunks":       {loopRunsMoreOften(event.Hash, work(5, 1, 500), work(6, 1, 500)), false},
-		"larger messages":   {loopRunsMoreOften(event.Hash, work(5, 1, 500), work(6, 1, 600).withMessageSize(1200)), false},
+		"larger messages":   {loopRunsMoreOften(event.Hash, work(5, 1, 500), work(6, 1, 600).withSize(1200)), false},
 		"a buffer's growth": {loopRunsMoreOften(event.Copy, work(5, 1, 500), work(6, 1, 600)), false},
 	}.check(t)
 }
@@ -75,16 +75,16 @@ func TestBytesRose(t *testing.T) {
 		"within the range":             {bytesRose(event.Hash, once, work(1, 1, 1173)), false},
 		"above it":                     {bytesRose(event.Hash, once, work(1, 1, 1175)), true},
 		"other content to decompress":  {bytesRose(event.Decompress, once, work(1, 1, 2000)), false},
-		"one hash of a larger message": {bytesRose(event.Hash, once, work(1.04, 1, 9e4).withMessageSize(2000)), false},
-		"chunks of a larger message":   {bytesRose(event.Hash, once, work(1.06, 1, 9e4).withMessageSize(2000)), true},
-		"copies of a larger message":   {bytesRose(event.Copy, once, work(1, 1, 9e4).withMessageSize(2000)), true},
+		"one hash of a larger message": {bytesRose(event.Hash, once, work(1.04, 1, 9e4).withSize(2000)), false},
+		"chunks of a larger message":   {bytesRose(event.Hash, once, work(1.06, 1, 9e4).withSize(2000)), true},
+		"copies of a larger message":   {bytesRose(event.Copy, once, work(1, 1, 9e4).withSize(2000)), true},
 	}.check(t)
 }
 
 func TestByteRange(t *testing.T) {
 	before := work(1, 1, 10_000)
 	low, high := ByteRange(before, before)
-	lowIfLarger, highIfLarger := ByteRange(before, before.withMessageSize(2000))
+	lowIfLarger, highIfLarger := ByteRange(before, before.withSize(2000))
 	numbers{
 		"low":                  {low, 10_000 - 264},
 		"high":                 {high, 10_000 + 264},
@@ -96,8 +96,8 @@ func TestByteRange(t *testing.T) {
 func TestSameSize(t *testing.T) {
 	w := work(1, 1, 1000)
 	table[bool]{
-		"nearly":  {SameSize(w, w.withMessageSize(1099)), true},
-		"larger":  {SameSize(w, w.withMessageSize(1101)), false},
+		"nearly":  {SameSize(w, w.withSize(1099)), true},
+		"larger":  {SameSize(w, w.withSize(1101)), false},
 		"no work": {SameSize(w, Work{}), true},
 	}.check(t)
 }

@@ -44,7 +44,7 @@ func TestDelay(t *testing.T) {
 	})
 }
 
-// upload sends size bytes, and returns how long it takes until the receiver has read them.
+// upload returns how long it takes until to has read size bytes.
 func upload(t *testing.T, from, to host.Host, size int) time.Duration {
 	began := time.Now()
 	s, err := from.NewStream(t.Context(), to.ID(), "/discard")

@@ -20,7 +20,6 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// isLongRun makes the tests inject many more faults.
 var isLongRun = os.Getenv("MSGPATH_LONG_TESTS") != ""
 
 func onSQLite(db *sql.DB) database[*sql.Tx] {
@@ -48,7 +47,6 @@ func onSQLite(db *sql.DB) database[*sql.Tx] {
 	}
 }
 
-// auditFile runs audit and SQLite's integrity check on a database file.
 func auditFile(ctx context.Context, file string, l *ledger, messages []string) error {
 	db, err := sqlite.Open(file)
 	if err != nil {

@@ -27,7 +27,7 @@ func onPostgres(pool *pgxpool.Pool) database[pgx.Tx] {
 	}
 }
 
-// TestPostgresKilled kills a database server repeatedly while a shop (see shop_test.go) uses it.
+// The server is killed repeatedly while a shop (see shop_test.go) uses it.
 func TestPostgresKilled(t *testing.T) {
 	kills := 3
 	if isLongRun {

@@ -93,7 +93,6 @@ func (s *shop[Tx]) effects() int {
 	return s.initialEffects + max(int(done.Completed)-int(done.Published), 0)
 }
 
-// accept stores a message that comes in.
 func (s *shop[Tx]) accept(ctx context.Context, key string) (delivery.Answer, error) {
 	effects := s.effects()
 	r, err := s.Accept(ctx, message(key))
@@ -103,7 +102,7 @@ func (s *shop[Tx]) accept(ctx context.Context, key string) (delivery.Answer, err
 	return r.Answer, err
 }
 
-// order stores an order and enqueues its outgoing message, in one transaction.
+// order stores an order with its outgoing message.
 func (s *shop[Tx]) order(ctx context.Context, name string) error {
 	effects := s.effects()
 	err := s.db.Transact(ctx, func(tx Tx) error {
@@ -171,7 +170,6 @@ func (s *shop[Tx]) runWorkload(ctx context.Context, messages []string) (failures
 	}
 }
 
-// messageKeys returns n distinct keys.
 func messageKeys(n int) (messages []string) {
 	for i := range n {
 		messages = append(messages, fmt.Sprint("m", i))
@@ -243,7 +241,6 @@ func audit[Tx any](ctx context.Context, db database[Tx], l *ledger, messages []s
 	return errors.Join(broken...)
 }
 
-// countValues returns how often each value occurs in the result of query.
 func countValues[Tx any](ctx context.Context, db database[Tx], query string) (map[string]int, error) {
 	values, err := db.queryColumn(ctx, query)
 	counts := make(map[string]int, len(values))

@@ -49,7 +49,6 @@ import ("os"; "os/exec"; "testing")
 var _, _, _ = os.Args, exec.Command, testing.Short
 `
 
-// A marked binary records which changed functions it has entered, in all and while its tests ran.
 func TestMarks(t *testing.T) {
 	testutil.Slow(t)
 	for name, skip := range map[string]string{"with the check": "", "without it": "tests are off"} {
@@ -104,7 +103,6 @@ func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string
 	return fmt.Sprintf("passed: %t, entered: %s, by tests: %s", result.Passed, names(marks.Calls()), names(marks.CallsByTests()))
 }
 
-// Run reuses the binary that Marked has built to find out which functions a benchmark enters.
 func TestMarkedAndRunShareOneBuild(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
@@ -128,14 +126,13 @@ func TestMarkedAndRunShareOneBuild(t *testing.T) {
 	}
 }
 
-// The aliasing check and traced builds must share the cached standard library. The test compares build IDs, which
-// begin with the key in the build cache.
+// The test compares build IDs, which begin with the key in the build cache.
 func TestStandardLibraryIsSharedWithTracedBuilds(t *testing.T) {
 	if slices.Contains(gobuild.Default.ReleaseTags, "go1.28") {
 		t.Skip("from Go 1.28 on, go list shows the build IDs of type information, which depend on the name of GOROOT")
 	}
 	needLinux(t)
-	c := changeFromTestdata(t, "quick")
+	c := loadChange(t, "quick")
 	buildIDs := func(program string, mode instrument.Mode, env, flags []string) string {
 		toolexec, err := toolexecFlag()
 		if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// TestOwnZeroCopyPath runs the aliasing check on msgpath's own zerocopy path, which shares one buffer among all
-// consumers of a message. The comparison is with an empty tree, so every line counts as changed.
+// msgpath's zerocopy path shares one buffer among all consumers of a message. The aliasing check compares it with
+// an empty tree, so every line counts as changed.
 func TestOwnZeroCopyPath(t *testing.T) {
 	needLinux(t)
 	if os.Getenv("MSGPATH_LONG_TESTS") == "" {

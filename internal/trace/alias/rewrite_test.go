@@ -13,7 +13,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 func TestRewrite(t *testing.T) {
 	for _, name := range []string{"forms", "old"} {
 		t.Run(name, func(t *testing.T) {
-			c := changeFromTestdata(t, "rewrite/"+name)
+			c := loadChange(t, "rewrite/"+name)
 			x, err := New(t.Context(), c, optionsFor(t, c))
 			if err != nil {
 				t.Fatal(err)

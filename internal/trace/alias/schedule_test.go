@@ -113,9 +113,9 @@ func (s *script) runCase(p *process, name string, room *int) gotree.Status {
 
 func TestSchedule(t *testing.T) {
 	const (
-		unwatchedNote = "; watching the arguments of unchanged methods, such as Write, crashed the run of p, which continued without watching them"
-		failed        = " failed in this run, which does not fail the check"
-		raise         = " of p, and GOFLAGS=-timeout=20m raises it"
+		spared = "; watching the arguments of unchanged methods, such as Write, crashed the run of p, which continued without watching them"
+		failed = " failed in this run, which does not fail the check"
+		raise  = " of p, and GOFLAGS=-timeout=20m raises it"
 	)
 	tests := []struct{ name, script, processes, ran, limitations, logged string }{
 		{"no test of the change", "A B BenchmarkC", "A B | BenchmarkC", "2 tests and 1 benchmark", "", ""},
@@ -152,7 +152,7 @@ func TestSchedule(t *testing.T) {
 		},
 		{
 			"a loan crashes a test", "A B:capacity C:capacity BenchmarkD:capacity", "A B C | B spared | B | C spared | BenchmarkD spared",
-			"3 tests and 1 benchmark", unwatchedNote, "panic: B",
+			"3 tests and 1 benchmark", spared, "panic: B",
 		},
 		{
 			"a crash that does not recur keeps the loans", "A:flaky B", "A B | A spared | A | B",

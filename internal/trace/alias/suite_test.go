@@ -135,7 +135,6 @@ func Scratch(size int) []byte {
 	}
 }
 
-// A new test reaches an old bug, which the code before the change shows only in another test. It is not reported.
 func TestOldBugReachedByNewTestIsNotReported(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)

@@ -29,8 +29,7 @@ func TestPackageIsNeverSilentlyUntraced(t *testing.T) {
 	}
 }
 
-// Only a compile error may cause a retry with less instrumentation. After a transient failure such as a kill, the go
-// command would cache the less instrumented package.
+// A transient failure must not cause a retry with less instrumentation, because go would cache the result.
 func TestOnlyACompileErrorReducesInstrumentation(t *testing.T) {
 	shell, err := exec.LookPath("sh")
 	if err != nil {

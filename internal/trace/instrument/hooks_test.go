@@ -86,15 +86,14 @@ func compareDecisions(t *testing.T, release string) {
 			packages = append(packages, pkg)
 		}
 	}
-	withoutHooks := runGo(t, release, slices.Concat([]string{"build", "-gcflags=-m"}, packages)...)
-	withHooks := runGo(t, release, slices.Concat([]string{"build", toolexec(t), "-gcflags=-m"}, packages)...)
-	if !strings.Contains(withoutHooks, "can inline (*Scanner).Bytes") ||
-		strings.Contains(withHooks, "msgpath_unhooked.go") {
+	plain := runGo(t, release, slices.Concat([]string{"build", "-gcflags=-m"}, packages)...)
+	hooked := runGo(t, release, slices.Concat([]string{"build", toolexec(t), "-gcflags=-m"}, packages)...)
+	if !strings.Contains(plain, "can inline (*Scanner).Bytes") || strings.Contains(hooked, "msgpath_unhooked.go") {
 		t.Fatal("the compiler has reported nothing, or some hooks do not fit")
 	}
 	for _, h := range hooks {
 		for name, line := range functionsOf(t, h, filepath.Join(goroot, "src", h.file)) {
-			before, after := decisionsAt(withoutHooks, h.file, line), decisionsAt(withHooks, h.file, line)
+			before, after := decisionsAt(plain, h.file, line), decisionsAt(hooked, h.file, line)
 			if slices.Contains(before, "can inline "+name) {
 				t.Errorf("%s: %s has a hook, and can be inlined without it", h.file, name)
 			}

@@ -12,8 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
-// TestRewrite instruments the package in each archive, and compares the result with a golden file. An archive's files
-// "events" and "per" set Config.Events and Config.Per.
+// An archive's files "events" and "per" set Config.Events and Config.Per. The others are the package to instrument.
 func TestRewrite(t *testing.T) {
 	for _, name := range []string{"events", "generated", "hashes", "messages", "pieces"} {
 		t.Run(name, func(t *testing.T) {

@@ -23,8 +23,8 @@ func TestSettle(t *testing.T) {
 		own     = OwnWrapper | SinceFour
 		dropped = "not recorded"
 	)
-	format3Codec := func(bytes int64) []nested { return []nested{{0, bytes, nil}} }
-	format4Codec := func(bytes int64) []nested { return []nested{{SinceFour, bytes, nil}} }
+	oldCodec := func(bytes int64) []nested { return []nested{{0, bytes, nil}} }
+	newCodec := func(bytes int64) []nested { return []nested{{SinceFour, bytes, nil}} }
 	for name, test := range map[string]struct {
 		nested
 		want string
@@ -34,15 +34,15 @@ func TestSettle(t *testing.T) {
 		"a stream of unknown size":                  {nested{Unsized | SinceFour, 0, nil}, VariantUnsized},
 		"a method that calls no codec":              {nested{Wrapper, 1000, nil}, ""},
 		"one that format 3 lacked":                  {nested{own, 1000, nil}, VariantSinceFour},
-		"a method that delegates":                   {nested{Wrapper, 1000, format3Codec(500)}, dropped},
-		"to a codec that format 3 lacked":           {nested{Wrapper, 1000, format4Codec(500)}, VariantSuperseded},
-		"own code that delegates":                   {nested{own, 1000, format3Codec(500)}, dropped},
+		"a method that delegates":                   {nested{Wrapper, 1000, oldCodec(500)}, dropped},
+		"to a codec that format 3 lacked":           {nested{Wrapper, 1000, newCodec(500)}, VariantSuperseded},
+		"own code that delegates":                   {nested{own, 1000, oldCodec(500)}, dropped},
 		"to a library's method":                     {nested{own, 1000, []nested{{Wrapper, 500, nil}}}, dropped},
-		"to a stream of unknown size":               {nested{own, 1000, []nested{{Unsized | SinceFour, 0, format3Codec(500)}}}, VariantSinceFour},
-		"a codec for the header":                    {nested{Wrapper, 1000, format3Codec(499)}, VariantEnclosing},
-		"in own code":                               {nested{own, 1000, format4Codec(64)}, VariantEnclosing},
-		"around a library's method with one":        {nested{own, 1000, []nested{{Wrapper, 1000, format3Codec(64)}}}, dropped},
-		"beside a stream that hid it from format 3": {nested{Wrapper, 1000, append(format4Codec(64), nested{Unsized | SinceFour, 0, format3Codec(500)})}, dropped},
+		"to a stream of unknown size":               {nested{own, 1000, []nested{{Unsized | SinceFour, 0, oldCodec(500)}}}, VariantSinceFour},
+		"a codec for the header":                    {nested{Wrapper, 1000, oldCodec(499)}, VariantEnclosing},
+		"in own code":                               {nested{own, 1000, newCodec(64)}, VariantEnclosing},
+		"around a library's method with one":        {nested{own, 1000, []nested{{Wrapper, 1000, oldCodec(64)}}}, dropped},
+		"beside a stream that hid it from format 3": {nested{Wrapper, 1000, append(newCodec(64), nested{Unsized | SinceFour, 0, oldCodec(500)})}, dropped},
 	} {
 		got, isRecorded := test.run(new(nesting))
 		if !isRecorded {

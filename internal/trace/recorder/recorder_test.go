@@ -59,14 +59,14 @@ func totals() map[string][2]uint64 {
 	return sums
 }
 
-func expectTotals(t *testing.T, want map[string][2]uint64) {
+func expect(t *testing.T, want map[string][2]uint64) {
 	t.Helper()
 	if diff := cmp.Diff(want, totals()); diff != "" {
 		t.Errorf("events and bytes (-want +got):\n%s", diff)
 	}
 }
 
-func recordEvent(label string, flags int, data []byte, key uint64) {
+func record(label string, flags int, data []byte, key uint64) {
 	End(Begin(flags), label, flags, len(data), data, key)
 }
 
@@ -78,10 +78,10 @@ func inOtherGoroutine(work func()) {
 
 func TestMinimumSize(t *testing.T) {
 	start(t, 1<<20)
-	recordEvent("decode", Decode, make([]byte, 63), 0)
-	recordEvent("decode", Decode, make([]byte, 64), 0)
-	recordEvent("verify", AnySize, make([]byte, 32), 0)
-	expectTotals(t, map[string][2]uint64{"decode": {1, 64}, "verify": {1, 32}})
+	record("decode", Decode, make([]byte, 63), 0)
+	record("decode", Decode, make([]byte, 64), 0)
+	record("verify", AnySize, make([]byte, 32), 0)
+	expect(t, map[string][2]uint64{"decode": {1, 64}, "verify": {1, 32}})
 }
 
 func TestOnlyTotals(t *testing.T) {
@@ -91,8 +91,8 @@ func TestOnlyTotals(t *testing.T) {
 	start(t, 1<<20)
 	Return(Call())
 	Allocate(100)
-	recordEvent("decode", Decode, make([]byte, 64), 0)
-	expectTotals(t, map[string][2]uint64{"decode": {1, 64}})
+	record("decode", Decode, make([]byte, 64), 0)
+	expect(t, map[string][2]uint64{"decode": {1, 64}})
 	if minimumMove != never || words[HeaderCopies] != 0 {
 		t.Error("copies are counted")
 	}
@@ -114,7 +114,7 @@ func TestConcurrentCountsAreExact(t *testing.T) {
 		})
 	}
 	all.Wait()
-	expectTotals(t, map[string][2]uint64{CopyLabel: {4000, 400_000}})
+	expect(t, map[string][2]uint64{CopyLabel: {4000, 400_000}})
 	if words[HeaderCalls] != 4000 {
 		t.Errorf("%d calls, want 4000", words[HeaderCalls])
 	}
@@ -127,9 +127,9 @@ func TestConcurrentCountsAreExact(t *testing.T) {
 
 func TestRepeats(t *testing.T) {
 	wire := bytes.Repeat([]byte("0123456789"), 100)
-	oneByteChanged := slices.Clone(wire)
-	oneByteChanged[333]++
-	decode := func(data []byte) { recordEvent("decode", Decode, data, 0) }
+	altered := slices.Clone(wire)
+	altered[333]++
+	decode := func(data []byte) { record("decode", Decode, data, 0) }
 	for name, test := range map[string]struct {
 		then func()
 		want string
@@ -138,19 +138,19 @@ func TestRepeats(t *testing.T) {
 		"a copy, same goroutine":  {func() { decode(slices.Clone(wire)) }, "again decode"},
 		"same memory, elsewhere":  {func() { inOtherGoroutine(func() { decode(wire) }) }, "elsewhere decode"},
 		"a copy, elsewhere":       {func() { inOtherGoroutine(func() { decode(slices.Clone(wire)) }) }, ""},
-		"one byte differs":        {func() { decode(oneByteChanged) }, ""},
+		"one byte differs":        {func() { decode(altered) }, ""},
 		"the next message":        {func() { Call(); decode(wire) }, ""},
-		"encoded to what it was":  {func() { recordEvent("encode", Encode, slices.Clone(wire), 0) }, "again encode"},
-		"another kind of work":    {func() { recordEvent("hash", 0, wire, 0) }, ""},
+		"encoded to what it was":  {func() { record("encode", Encode, slices.Clone(wire), 0) }, "again encode"},
+		"another kind of work":    {func() { record("hash", 0, wire, 0) }, ""},
 		"inside of another codec": {func() { Begin(Decode); decode(wire) }, ""},
-		"same key":                {func() { recordEvent("mac", 0, wire, Key(0, "k")); recordEvent("mac", 0, wire, Key(0, []byte("k"))) }, "again mac"},
-		"other key":               {func() { recordEvent("mac", 0, wire, Key(0, "k")); recordEvent("mac", 0, wire, Key(0, "l")) }, ""},
-		"other seed":              {func() { recordEvent("crc", 0, wire, Key(0, 1)); recordEvent("crc", 0, wire, Key(0, 2)) }, ""},
-		"verified after signing":  {func() { recordEvent("sign", 0, wire, 0); recordEvent("verify", 0, wire, 0) }, ""},
+		"same key":                {func() { record("mac", 0, wire, Key(0, "k")); record("mac", 0, wire, Key(0, []byte("k"))) }, "again mac"},
+		"other key":               {func() { record("mac", 0, wire, Key(0, "k")); record("mac", 0, wire, Key(0, "l")) }, ""},
+		"other seed":              {func() { record("crc", 0, wire, Key(0, 1)); record("crc", 0, wire, Key(0, 2)) }, ""},
+		"verified after signing":  {func() { record("sign", 0, wire, 0); record("verify", 0, wire, 0) }, ""},
 		"equal messages in a worker": {func() {
 			inOtherGoroutine(func() {
 				for range 2 {
-					decode(oneByteChanged)
+					decode(altered)
 				}
 			})
 		}, ""},
@@ -171,8 +171,7 @@ func TestRepeats(t *testing.T) {
 	}
 }
 
-// When a loop decodes ever shorter tails of a large buffer, only the first is fingerprinted. The test can tell because
-// only a fingerprinted input is counted as a repeat.
+// Of a loop's ever shorter tails of a large buffer, only the first is fingerprinted, and so counted as a repeat.
 func TestShrinkingTailIsFingerprintedOnce(t *testing.T) {
 	const size, steps = 64 << 10, 4
 	start(t, 1<<20)
@@ -180,13 +179,13 @@ func TestShrinkingTailIsFingerprintedOnce(t *testing.T) {
 	block := make([]byte, size)
 	for range 2 {
 		for i := range steps {
-			recordEvent("sample", Decode, block[100*i:], 0)
+			record("sample", Decode, block[100*i:], 0)
 		}
 	}
 	for range 2 { // at another call stack, a tail is fingerprinted again
-		recordEvent("payload", Decode, block[1000:], 0)
+		record("payload", Decode, block[1000:], 0)
 	}
-	expectTotals(t, map[string][2]uint64{
+	expect(t, map[string][2]uint64{
 		"sample": {2 * steps, 2 * (steps*size - 600)}, "again sample": {1, size},
 		"payload": {2, 2 * (size - 1000)}, "again payload": {1, size - 1000},
 	})
@@ -195,9 +194,9 @@ func TestShrinkingTailIsFingerprintedOnce(t *testing.T) {
 func TestNoRepeatWithoutMessages(t *testing.T) {
 	start(t, 1<<20)
 	wire := make([]byte, 100)
-	recordEvent("decode", Decode, wire, 0)
-	recordEvent("decode", Decode, wire, 0)
-	expectTotals(t, map[string][2]uint64{"decode": {2, 200}})
+	record("decode", Decode, wire, 0)
+	record("decode", Decode, wire, 0)
+	expect(t, map[string][2]uint64{"decode": {2, 200}})
 }
 
 // When distinct inputs overflow the table recentWork, none is mistaken for a repeat, and the trace does not grow.
@@ -208,12 +207,12 @@ func TestEviction(t *testing.T) {
 	used := 0
 	for i := range 4 * len(recentWork) {
 		wire[0], wire[1], wire[2] = byte(i), byte(i>>8), byte(i>>16)
-		recordEvent("decode", Decode, wire, 0)
+		record("decode", Decode, wire, 0)
 		if i == 0 {
 			used = Used()
 		}
 	}
-	expectTotals(t, map[string][2]uint64{"decode": {uint64(4 * len(recentWork)), uint64(4 * 64 * len(recentWork))}})
+	expect(t, map[string][2]uint64{"decode": {uint64(4 * len(recentWork)), uint64(4 * 64 * len(recentWork))}})
 	if Used() != used {
 		t.Errorf("the trace grew from %d to %d bytes", used, Used())
 	}
@@ -224,10 +223,10 @@ func TestWrapperIsRecordedUnlessItDelegates(t *testing.T) {
 	wire := make([]byte, 1000)
 	for _, inner := range []int{1000, 63} {
 		call := Begin(Decode | Wrapper)
-		recordEvent("json", Decode, wire[:inner], 0)
+		record("json", Decode, wire[:inner], 0)
 		End(call, "wrapper", Decode|Wrapper, len(wire), wire, 0)
 	}
-	expectTotals(t, map[string][2]uint64{"json": {1, 1000}, "wrapper": {1, 1000}})
+	expect(t, map[string][2]uint64{"json": {1, 1000}, "wrapper": {1, 1000}})
 }
 
 func TestHashWrittenInPiecesIsOneEvent(t *testing.T) {
@@ -254,7 +253,7 @@ func TestHashWrittenInPiecesIsOneEvent(t *testing.T) {
 	sum(1)
 	write("never closed", 100)
 	write("never closed", 100)
-	expectTotals(t, map[string][2]uint64{"small pieces": {1, 200}, "same digest": {1, 200}, "again same digest": {1, 200}, "never closed": {1, 200}})
+	expect(t, map[string][2]uint64{"small pieces": {1, 200}, "same digest": {1, 200}, "again same digest": {1, 200}, "never closed": {1, 200}})
 }
 
 // Only events while the benchmark's timer runs are kept, and repeated runs reuse the same counters.
@@ -280,7 +279,7 @@ func TestBenchmarkWindows(t *testing.T) {
 	}
 	Result(name)
 	ResetTimer("BenchmarkNext", true)
-	expectTotals(t, map[string][2]uint64{CopyLabel: {1, 100}})
+	expect(t, map[string][2]uint64{CopyLabel: {1, 100}})
 	forEachRecord(CounterRecord, func(uint64, string) { counters++ })
 	if counters != 2 {
 		t.Errorf("%d counters for 2 stacks", counters)
@@ -300,7 +299,7 @@ func copyAtLeaves(depth int) {
 func TestRecursionDoesNotFillTheTable(t *testing.T) {
 	start(t, MaxSize)
 	copyAtLeaves(16)
-	expectTotals(t, map[string][2]uint64{CopyLabel: {1 << 16, 64 << 16}})
+	expect(t, map[string][2]uint64{CopyLabel: {1 << 16, 64 << 16}})
 	if slotsUsed > slotCount/6 {
 		t.Errorf("%d of %d slots are used", slotsUsed, slotCount)
 	}
@@ -392,7 +391,7 @@ func TestRunningChecksum(t *testing.T) {
 	for _, step := range [][2]uint64{{0, 1}, {0, 7}, {1, 2}, {7, 8}, {2, 3}, {1, 9}} {
 		EndUpdate(Begin(0), "hash", make([]byte, 100), 0, step[0], step[1])
 	}
-	expectTotals(t, map[string][2]uint64{"hash": {3, 600}})
+	expect(t, map[string][2]uint64{"hash": {3, 600}})
 }
 
 func TestLineOf(t *testing.T) {
