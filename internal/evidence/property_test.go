@@ -88,9 +88,9 @@ func randomPair(random *rand.Rand, columns []string, roles map[string]int, every
 	}
 	after = before.clone()
 	column = random.IntN(len(columns))
-	worse := after.rows[random.IntN(len(after.rows))]
+	doubled := after.rows[random.IntN(len(after.rows))]
 	for _, r := range after.rows {
-		if r.name == worse.name && (everyRun || r.run == worse.run) {
+		if r.name == doubled.name && (everyRun || r.run == doubled.run) {
 			r.cells[column] *= 2
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 )
 
+// A Pass counts a test and its passed subtests. It takes the longer of the test's time and its direct subtests' total.
 func TestPasses(t *testing.T) {
 	r := Result{Output: []byte(strings.ReplaceAll(`
 >--- PASS: TestPlain (1.50s)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func expect(t *testing.T, l *Life, want State) {
+func expectState(t *testing.T, l *Life, want State) {
 	t.Helper()
 	if got := l.State(); got != want {
 		t.Errorf("state %d, want %d", got, want)
@@ -21,26 +21,26 @@ func TestLife(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := New()
-			expect(t, l, Idle)
+			expectState(t, l, Idle)
 			parent, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			ctx, end, err := l.Start(parent)
 			if err != nil {
 				t.Fatal(err)
 			}
-			expect(t, l, Starting)
+			expectState(t, l, Starting)
 			l.SetReady()
 			<-l.Ready()
-			expect(t, l, Running)
+			expectState(t, l, Running)
 			if _, _, err := l.Start(parent); !errors.Is(err, ErrStarted) {
 				t.Errorf("second start: %v", err)
 			}
 			stop(l, cancel)
 			<-ctx.Done()
-			expect(t, l, Stopping)
+			expectState(t, l, Stopping)
 			end()
 			l.Close()
-			expect(t, l, Stopped)
+			expectState(t, l, Stopped)
 		})
 	}
 }
@@ -49,7 +49,7 @@ func TestCloseBeforeStart(t *testing.T) {
 	l := New()
 	l.Close()
 	l.Close()
-	expect(t, l, Stopped)
+	expectState(t, l, Stopped)
 	if _, _, err := l.Start(t.Context()); !errors.Is(err, ErrStarted) {
 		t.Errorf("start after close: %v", err)
 	}
@@ -73,10 +73,10 @@ func TestCloseWhileStarting(t *testing.T) {
 		for range 2 {
 			all.Go(func() {
 				l.Close()
-				expect(t, l, Stopped)
+				expectState(t, l, Stopped)
 			})
 		}
 		all.Wait()
-		expect(t, l, Stopped)
+		expectState(t, l, Stopped)
 	}
 }

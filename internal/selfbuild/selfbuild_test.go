@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-const pseudo = "v0.0.0-20200101000000-0123456789ab"
+const pseudoVersion = "v0.0.0-20200101000000-0123456789ab"
 
 func TestLocate(t *testing.T) {
 	checkout := t.TempDir()
@@ -25,12 +25,15 @@ func TestLocate(t *testing.T) {
 		builtAt                 time.Time // zero: before the checkout's last change
 		want                    string    // the source, or the end of the error
 	}{
-		{"go install", pseudo, "h1:x", checkout, builtAt, modulePath + "@" + pseudo},
+		{"go install", pseudoVersion, "h1:x", checkout, builtAt, modulePath + "@" + pseudoVersion},
 		{"release archive", "v1.2.3", "", modulePath, builtAt, modulePath + "@v1.2.3"},
-		{"checkout", pseudo, "", checkout, builtAt, checkout},
+		{"checkout", pseudoVersion, "", checkout, builtAt, checkout},
 		{"checkout without a version", "(devel)", "", checkout, builtAt, checkout},
-		{"changed checkout", pseudo, "", checkout, time.Time{}, modulePath + "@" + pseudo},
-		{"changed dirty checkout", pseudo + "+dirty", "", checkout, time.Time{}, "go.mod has changed since it was built"},
+		{"changed checkout", pseudoVersion, "", checkout, time.Time{}, modulePath + "@" + pseudoVersion},
+		{
+			"changed dirty checkout", pseudoVersion + "+dirty", "", checkout, time.Time{},
+			"go.mod has changed since it was built",
+		},
 		{"deleted checkout", "(devel)", "", t.TempDir(), builtAt, "its checkout cannot be found"},
 	} {
 		source, err := locate(&debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: tt.version, Sum: tt.sum}}, tt.dir, tt.builtAt)
@@ -56,8 +59,8 @@ func TestInheritedSettings(t *testing.T) {
 func TestBuildWithoutSource(t *testing.T) {
 	t.Setenv("GOPROXY", "off")
 	t.Setenv("GONOPROXY", "none")
-	err := Source{version: pseudo}.Build(t.Context(), "cmd/msgpath", "", filepath.Join(t.TempDir(), "msgpath"))
-	for _, want := range []string{"cannot download " + modulePath + "@" + pseudo, "GOPROXY=off"} {
+	err := Source{version: pseudoVersion}.Build(t.Context(), "cmd/msgpath", "", filepath.Join(t.TempDir(), "msgpath"))
+	for _, want := range []string{"cannot download " + modulePath + "@" + pseudoVersion, "GOPROXY=off"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

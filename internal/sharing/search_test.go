@@ -17,6 +17,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
+// changeOf reads archive like a diff: "-" lines are only in the base, and "+" lines only in the working tree.
 func changeOf(t *testing.T, archive string) *change.Change {
 	t.Setenv("GOWORK", "off")
 	t.Setenv("GOFLAGS", "")

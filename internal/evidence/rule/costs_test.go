@@ -6,8 +6,8 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-func allocated(bytes, steady float64) Work {
-	return Work{Amount: Amount{Bytes: bytes, SteadyBytes: steady}, Size: 1000}
+func allocated(bytes, steadyBytes float64) Work {
+	return Work{Amount: Amount{Bytes: bytes, SteadyBytes: steadyBytes}, Size: 1000}
 }
 
 // withCopies returns w for a run that also makes the given number of copies, of 1,000 bytes each.

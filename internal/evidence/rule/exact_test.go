@@ -110,6 +110,7 @@ func TestAllowExactBytes(t *testing.T) {
 	}.check(t)
 }
 
+// A run is "off the mix" if its number of messages is no multiple of 100, so it may miss the intended mix of sizes.
 func TestByteTolerance(t *testing.T) {
 	const (
 		bytes    = 10_000

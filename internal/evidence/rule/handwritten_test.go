@@ -2,6 +2,7 @@ package rule
 
 import "testing"
 
+// A call of a hand-written method is displaced if a trace now counts a codec inside the method instead.
 func TestDisplaced(t *testing.T) {
 	displaced := func(handWrittenBefore, delegatedBefore, handWritten, delegated float64) float64 {
 		return Displaced(Amount{HandWritten: handWrittenBefore, Delegated: delegatedBefore}, Amount{HandWritten: handWritten, Delegated: delegated})

@@ -16,20 +16,20 @@ func TestUntracedLength(t *testing.T) {
 
 func TestWithUntraced(t *testing.T) {
 	none, eight := work(0, 0, 0), work(8, 0, 800)
-	with := func(found Change, after Work, runs int, untraced Amount) Change {
+	correct := func(traced Change, after Work, runs int, untraced Amount) Change {
 		spread := Spread{Before: make([]Amount, runs), After: slices.Repeat([]Amount{untraced}, runs)}
-		return WithUntraced(found, []Work{none}, []Work{after}, spread)
+		return WithUntraced(traced, []Work{none}, []Work{after}, spread)
 	}
 	more, larger := Change{By: ByCount, Rose: true}, Change{By: ByBytes, Rose: true}
 	table[Change]{
-		"a count that lasts":           {with(more, eight, 5, Amount{Count: 3}), Change{By: ByCount, Rose: true, IsConfirmed: true}},
-		"a count that fades":           {with(more, eight, 5, Amount{Count: 2}), more},
-		"bytes that last":              {with(larger, eight, 5, Amount{Bytes: 201}), Change{By: ByBytes, Rose: true, IsConfirmed: true}},
-		"bytes that fade":              {with(larger, eight, 5, Amount{Bytes: 200}), Change{}},
-		"a count that is rounded away": {with(more, eight, 5, Amount{Bytes: 201}), more},
-		"a byte that is rounded away":  {with(more, work(0.95, 0, 0.95), 5, Amount{}), more},
-		"too few runs":                 {with(more, eight, 4, Amount{}), more},
-		"larger messages":              {with(more, eight.withSize(2000), 5, Amount{Count: 8}), more},
+		"a count that lasts":           {correct(more, eight, 5, Amount{Count: 3}), Change{By: ByCount, Rose: true, IsConfirmed: true}},
+		"a count that fades":           {correct(more, eight, 5, Amount{Count: 2}), more},
+		"bytes that last":              {correct(larger, eight, 5, Amount{Bytes: 201}), Change{By: ByBytes, Rose: true, IsConfirmed: true}},
+		"bytes that fade":              {correct(larger, eight, 5, Amount{Bytes: 200}), Change{}},
+		"a count that is rounded away": {correct(more, eight, 5, Amount{Bytes: 201}), more},
+		"a byte that is rounded away":  {correct(more, work(0.95, 0, 0.95), 5, Amount{}), more},
+		"too few runs":                 {correct(more, eight, 4, Amount{}), more},
+		"larger messages":              {correct(more, eight.withSize(2000), 5, Amount{Count: 8}), more},
 	}.check(t)
 }
 

@@ -120,8 +120,8 @@ type history []struct {
 }
 
 // before returns the promises that had been made when the disk had done at most the given number of operations.
-func (m *history) before(operations int) (p promises) {
-	for _, at := range *m {
+func (h *history) before(operations int) (p promises) {
+	for _, at := range *h {
 		if at.operations <= operations {
 			p = at.promises
 		}
@@ -133,8 +133,8 @@ func (m *history) before(operations int) (p promises) {
 func newLedger(disk *powerloss.Disk, p promises) (*ledger, *history) {
 	// Other ledgers append to p's slices too.
 	p.accepted, p.ordered, p.sent = slices.Clip(p.accepted), slices.Clip(p.ordered), slices.Clip(p.sent)
-	m := &history{{0, p}}
-	return &ledger{promises: p, onChange: func(p promises) { *m = append(*m, history{{disk.Len(), p}}...) }}, m
+	h := &history{{0, p}}
+	return &ledger{promises: p, onChange: func(p promises) { *h = append(*h, history{{disk.Len(), p}}...) }}, h
 }
 
 // runShop runs a shop on disk, and returns the history of its promises and the keys of its incoming messages.
@@ -191,10 +191,10 @@ func TestFailedOperations(t *testing.T) {
 					t.Errorf("operation %d failed during %s, and then: %v", n, step, err)
 				}
 				afterLoss := disk.Lose(t, rand.New(rand.NewPCG(uint64(n), 1)), disk.Len())
-				for after, d := range map[string]*powerloss.Disk{", and then the power": afterLoss, "": disk} {
+				for suffix, d := range map[string]*powerloss.Disk{", and then the power": afterLoss, "": disk} {
 					l, _ := newLedger(d, l.promises)
 					if err := auditFile(t.Context(), filepath.Join(d.Dir, "shop.db"), l, messages); err != nil {
-						t.Errorf("operation %d failed during %s%s: %v", n, step, after, err)
+						t.Errorf("operation %d failed during %s%s: %v", n, step, suffix, err)
 					}
 					d.Close()
 				}

@@ -89,7 +89,8 @@ func openShop[Tx any](ctx context.Context, db database[Tx], l *ledger) (*shop[Tx
 
 // effects returns how many effects are known to be committed.
 func (s *shop[Tx]) effects() int {
-	done := s.Stats() // Stats reads Completed before Published, so the difference is never too high
+	// Completed includes sent messages. Stats reads it before Published, so the difference is never too high.
+	done := s.Stats()
 	return s.initialEffects + max(int(done.Completed)-int(done.Published), 0)
 }
 

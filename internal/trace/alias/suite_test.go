@@ -70,7 +70,7 @@ func TestBugIsFoundInDifficultSuites(t *testing.T) {
 	for i := range 800 {
 		fmt.Fprintf(&manyTests, "func TestLetter%d(t *testing.T) { for range 20 { Frame(\"x\") } }\n", i)
 	}
-	tests := []struct{ name, flags, files, line, logged string }{
+	tests := []struct{ name, flags, files, summary, logged string }{
 		{
 			name:  "a late and parallel test of the change, and no blame for the time limit",
 			flags: "-timeout=2s",
@@ -82,13 +82,13 @@ func TestCluster(*testing.T) {
 func TestLeaving(*testing.T) {}
 +func TestReceipt(t *testing.T) { t.Parallel(); Acknowledge() }
 `,
-			line:   `^ran 1 of 3 tests .*; the time limit of 2s cut off 2 tests of \S+, and GOFLAGS=-timeout=20m raises it$`,
-			logged: "at the time limit: TestCluster",
+			summary: `^ran 1 of 3 tests .*; the time limit of 2s cut off 2 tests of \S+, and GOFLAGS=-timeout=20m raises it$`,
+			logged:  "at the time limit: TestCluster",
 		},
 		{
-			name:  "crowded",
-			files: manyTests.String() + "func TestReceipt(t *testing.T) { Acknowledge() }\n",
-			line:  `^ran 801 tests and 0 benchmarks of 1 package; [^;]*$`,
+			name:    "crowded",
+			files:   manyTests.String() + "func TestReceipt(t *testing.T) { Acknowledge() }\n",
+			summary: `^ran 801 tests and 0 benchmarks of 1 package; [^;]*$`,
 		},
 		{
 			name: "capacity",
@@ -107,8 +107,8 @@ func Scratch(size int) []byte {
 	return p.seen[:size]
 }
 `,
-			line:   `^ran 2 tests .*; watching the arguments of unchanged methods, .* continued without watching them$`,
-			logged: `panic: runtime error: slice bounds out of range(?s:.*)peek.go:10`,
+			summary: `^ran 2 tests .*; watching the arguments of unchanged methods, .* continued without watching them$`,
+			logged:  `panic: runtime error: slice bounds out of range(?s:.*)peek.go:10`,
 		},
 	}
 	for _, tt := range tests {
@@ -122,8 +122,8 @@ func Scratch(size int) []byte {
 			if len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Sentence, "sync.Pool") {
 				t.Errorf("want the use after Put: %+v, notes %q", r.Problems, r.Notes)
 			}
-			if !regexp.MustCompile(tt.line).MatchString(r.Aliasing) {
-				t.Errorf("line: %s\nwant %s", r.Aliasing, tt.line)
+			if !regexp.MustCompile(tt.summary).MatchString(r.Aliasing) {
+				t.Errorf("line: %s\nwant %s", r.Aliasing, tt.summary)
 			}
 			if !regexp.MustCompile(tt.logged).MatchString(log.String()) {
 				t.Errorf("log: %s\nwant %s", &log, tt.logged)

@@ -7,24 +7,25 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
+// A use is an access to, or a return of, invalid bytes. reportable drops redundant uses and unrelated sporadic ones.
 func TestReportable(t *testing.T) {
 	get, put := verdict.CodeLine{At: "a.go:1"}, verdict.CodeLine{At: "a.go:2"}
-	lent := use{AliasUse: verdict.AliasUse{ID: "alias p.F", Kind: "pool", After: "put", Lent: get, Released: put}}
+	pooled := use{AliasUse: verdict.AliasUse{ID: "alias p.F", Kind: "pool", After: "put", Lent: get, Released: put}}
 	edited := func(edit func(*use)) use {
-		u := lent
+		u := pooled
 		edit(&u)
 		return u
 	}
 	outgrown := edited(func(u *use) { u.Lent, u.isReturn = put, true })
 	otherFunction := edited(func(u *use) { u.Lent, u.isReturn, u.ID = put, true, "alias p.G" })
-	restored := edited(func(u *use) { u.Kind, u.copy = "uncopied", new(removedCopy) })
+	viaCopy := edited(func(u *use) { u.Kind, u.copy = "uncopied", new(removedCopy) })
 	sporadic := edited(func(u *use) { u.Sporadic = true })
 	sporadicInChange := edited(func(u *use) { u.Sporadic, u.isInChange = true, true })
 
 	for name, tt := range map[string]struct{ uses, want []use }{
-		"a buffer that outgrows its loan":    {[]use{lent, outgrown}, []use{lent}},
-		"another function with the same Put": {[]use{lent, otherFunction}, []use{lent, otherFunction}},
-		"a removed copy of a loan":           {[]use{lent, restored}, []use{restored}},
+		"a buffer that outgrows its loan":    {[]use{pooled, outgrown}, []use{pooled}},
+		"another function with the same Put": {[]use{pooled, otherFunction}, []use{pooled, otherFunction}},
+		"a removed copy of a loan":           {[]use{pooled, viaCopy}, []use{viaCopy}},
 		"a sporadic use hides nothing":       {[]use{sporadicInChange, outgrown}, []use{sporadicInChange, outgrown}},
 		"a sporadic use in unchanged code":   {[]use{sporadic}, nil},
 	} {

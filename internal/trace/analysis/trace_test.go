@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
-// example returns a trace of 100 iterations on 2,021 bytes, with two decodes, a hash and an io.ReadAll each.
-func example(t testing.TB) []byte {
+// exampleTrace returns a trace of 100 iterations on 2,021 bytes, with two decodes, a hash and an io.ReadAll each.
+func exampleTrace(t testing.TB) []byte {
 	data, err := os.ReadFile("../../../docs/examples/before.trace")
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func example(t testing.TB) []byte {
 }
 
 func TestTruncatedTraceIsRefused(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	for n := len(recorder.Magic); n < len(data); n += 7 {
 		if _, err := Read(data[:n]); err == nil || !strings.Contains(err.Error(), "copy the whole trace") {
 			t.Fatalf("%d of %d bytes: %v", n, len(data), err)
@@ -33,7 +33,7 @@ func TestTruncatedTraceIsRefused(t *testing.T) {
 
 // A trace may be read while it is being written. A benchmark must not be valid until it has all its iterations.
 func TestTraceInProgress(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	valid := 0
 	for used := recorder.HeaderWords; used <= len(data)/8; used++ {
 		binary.LittleEndian.PutUint64(data[8*recorder.HeaderUsed:], uint64(used))
@@ -51,7 +51,7 @@ func TestTraceInProgress(t *testing.T) {
 }
 
 func TestLostEventsInvalidateTheRun(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	binary.LittleEndian.PutUint64(data[8*recorder.HeaderLost:], 3)
 	if trace, err := Read(data); err != nil || !strings.HasPrefix(trace.Runs[0].Invalid, "3 events were not recorded") {
 		t.Errorf("got %+v, %v", trace, err)
@@ -59,7 +59,7 @@ func TestLostEventsInvalidateTheRun(t *testing.T) {
 }
 
 func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
-	data := example(t)
+	data := exampleTrace(t)
 	binary.LittleEndian.PutUint64(data[8*recorder.HeaderCopies:], 0)
 	trace, err := Read(data)
 	if err != nil || slices.Contains(trace.Runs[0].Counted, "copy") || !slices.Contains(trace.Runs[0].Counted, "hash") {
@@ -68,7 +68,8 @@ func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
 }
 
 func TestTestBinaryOfACommand(t *testing.T) {
-	data := bytes.ReplaceAll(example(t), []byte("path\texample.org/inbox.test"), []byte("path\texample.org/cmd/server"))
+	data := bytes.ReplaceAll(exampleTrace(t),
+		[]byte("path\texample.org/inbox.test"), []byte("path\texample.org/cmd/server"))
 	if trace, err := Read(data); err != nil || trace.Command != "example.org/cmd/server.test" || trace.Runs[0].Scenario != "server" {
 		t.Errorf("got %+v, %v", trace, err)
 	}
@@ -88,7 +89,7 @@ func TestAddedEventsInOlderTraces(t *testing.T) {
 }
 
 func TestProfile(t *testing.T) {
-	trace, err := Read(example(t))
+	trace, err := Read(exampleTrace(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,9 +162,9 @@ func TestEstimate(t *testing.T) {
 	}
 }
 
-// In any trace that Read accepts, each chain has a known event and a call site with a printable name.
+// In any trace that Read accepts, each call stack has a known event and a call site with a printable name.
 func FuzzRead(f *testing.F) {
-	f.Add(example(f))
+	f.Add(exampleTrace(f))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		trace, err := Read(data)
 		if err != nil {

@@ -38,12 +38,12 @@ func TestOnlyACompileErrorReducesInstrumentation(t *testing.T) {
 	t.Setenv("GOOS", "linux")
 	t.Setenv("GOARCH", "amd64")
 	const (
-		hooked   = "package sync\nfunc (p *Pool) Get() any {\n}\nfunc (p *Pool) Put(x any) {\n}\n"
-		counted  = "package wire\nfunc (n *Note) Unmarshal(b []byte) error { return nil }\n"
-		passes   = "true"
-		rejects  = `printf 'pool.go:2: too many arguments\n\thave (int)\n'; exit 2`
-		isKilled = "kill -9 $$"
-		remarks  = "echo 'pool.go:2:6: can inline f'; "
+		hooked      = "package sync\nfunc (p *Pool) Get() any {\n}\nfunc (p *Pool) Put(x any) {\n}\n"
+		counted     = "package wire\nfunc (n *Note) Unmarshal(b []byte) error { return nil }\n"
+		passes      = "true"
+		rejects     = `printf 'pool.go:2: too many arguments\n\thave (int)\n'; exit 2`
+		isKilled    = "kill -9 $$"
+		printRemark = "echo 'pool.go:2:6: can inline f'; "
 	)
 	for _, tt := range []struct {
 		name, source string
@@ -55,8 +55,8 @@ func TestOnlyACompileErrorReducesInstrumentation(t *testing.T) {
 		{"a kill in the last attempt with hooks", hooked, []string{rejects, passes, isKilled}, "killed"},
 		{"an event that does not fit", counted, []string{rejects, passes, rejects}, ""},
 		{"a kill while an event is tried", counted, []string{rejects, passes, isKilled}, "killed"},
-		{"a kill after a remark", counted, []string{remarks + isKilled}, "killed"},
-		{"no memory after a remark", counted, []string{remarks + "echo 'fatal error: out of memory'; exit 2"}, "out of memory"},
+		{"a kill after a remark", counted, []string{printRemark + isKilled}, "killed"},
+		{"no memory after a remark", counted, []string{printRemark + "echo 'fatal error: out of memory'; exit 2"}, "out of memory"},
 		{"a full disk", counted, []string{"echo 'compile: writing output: no space left'; exit 1"}, "no space"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -77,6 +77,7 @@ func TestHooksDoNotChangeInliningOrEscapes(t *testing.T) {
 	}
 }
 
+// compareDecisions compares the output of -gcflags=-m for the hooked functions, with and without their hooks.
 func compareDecisions(t *testing.T, release string) {
 	runGo(t, release, "version") // gets any download, and its message, out of the way
 	goroot := strings.TrimSpace(runGo(t, release, "env", "GOROOT"))
@@ -161,7 +162,7 @@ func TestHookThatDoesNotFit(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			overlay, _ := json.Marshal(map[string]map[string]string{"Replace": {scan: filepath.Join(dir, "scan.txt")}}) // strings encode
+			overlay, _ := json.Marshal(map[string]map[string]string{"Replace": {scan: filepath.Join(dir, "scan.txt")}}) // cannot fail
 			for name, text := range map[string]string{
 				"scan.txt":     strings.ReplaceAll(string(original), tt.old, tt.new),
 				"overlay.json": string(overlay),

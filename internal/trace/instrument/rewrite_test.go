@@ -19,9 +19,10 @@ func TestRewrite(t *testing.T) {
 			r := rewrite(t, filepath.Join("testdata", name+".txtar"))
 			var got txtar.Archive
 			changed := r.changedFiles()
-			delete(changed, glueFile) // it has the notes, and is otherwise the same in every package
+			delete(changed, glueFile) // this generated file has the notes, and is otherwise the same in every package
 			for _, file := range slices.Sorted(maps.Keys(changed)) {
 				got.Files = append(got.Files, txtar.File{Name: file, Data: changed[file]})
+				// Only the wrappers appended to the file, called shells, may add lines.
 				beforeShells, _, _ := strings.Cut(string(changed[file]), "\n/*line ")
 				linesAfter, linesBefore := strings.Count(beforeShells, "\n"), strings.Count(string(r.texts[file]), "\n")
 				if linesAfter != linesBefore {

@@ -18,6 +18,7 @@ func (e nested) run(s *nesting) (variant string, isRecorded bool) {
 	return s.settle(call, Decode|e.flags, e.bytes)
 }
 
+// Wrapper marks a hand-written Unmarshal method, and SinceFour an event that trace format 3 did not count.
 func TestSettle(t *testing.T) {
 	const (
 		own     = OwnWrapper | SinceFour

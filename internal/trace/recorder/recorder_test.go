@@ -19,7 +19,7 @@ func start(t *testing.T, size int) {
 	startWith(t, size, size, ^uintptr(0))
 }
 
-func startWith(t *testing.T, size, usable int, fd uintptr) {
+func startWith(t *testing.T, size, usableBytes int, traceFD uintptr) {
 	t.Helper()
 	words, currentWindow, recording, phase, unreportedWindow, callsWindowOpened, slotsUsed, exitHooks =
 		nil, 0, 0, 0, 0, 0, 0, nil
@@ -27,7 +27,7 @@ func startWith(t *testing.T, size, usable int, fd uintptr) {
 	clear(recentWork[:])
 	locals.Clear()
 	memory := make([]uint64, size/8)
-	Start(unsafe.Slice((*byte)(unsafe.Pointer(&memory[0])), size), usable, fd, 64, clock, func() {})
+	Start(unsafe.Slice((*byte)(unsafe.Pointer(&memory[0])), size), usableBytes, traceFD, 64, clock, func() {})
 }
 
 // forEachRecord calls do with the index and the first text of each record of the given kind.
@@ -42,8 +42,9 @@ func forEachRecord(kind uint64, do func(at uint64, text string)) {
 	}
 }
 
-// totals returns {events, bytes} by label, leaving out discarded windows. A repeat is an event that redoes earlier
-// work on a message. Its label begins with "again" if the same goroutine did that work, and otherwise with "elsewhere".
+// totals returns {events, bytes} by label, leaving out discarded windows (periods of the run). A repeat is an event
+// that redoes earlier work on a message. Its label begins with "again" if the same goroutine did that work, and
+// otherwise with "elsewhere".
 func totals() map[string][2]uint64 {
 	labels, sums := make(map[uint64]string), make(map[string][2]uint64)
 	forEachRecord(StackRecord, func(at uint64, label string) { labels[at] = label })
@@ -171,7 +172,8 @@ func TestRepeats(t *testing.T) {
 	}
 }
 
-// Of a loop's ever shorter tails of a large buffer, only the first is fingerprinted, and so counted as a repeat.
+// A loop decodes ever shorter tails of a large buffer. The recorder fingerprints only the longest tail, so a second run
+// of the loop counts as one repeat.
 func TestShrinkingTailIsFingerprintedOnce(t *testing.T) {
 	const size, steps = 64 << 10, 4
 	start(t, 1<<20)
@@ -232,12 +234,12 @@ func TestWrapperIsRecordedUnlessItDelegates(t *testing.T) {
 func TestHashWrittenInPiecesIsOneEvent(t *testing.T) {
 	start(t, 1<<20)
 	Call()
-	var whole [WholeWords]uint64
-	write := func(label string, n int) { EndPiece(&whole, BeginPiece(&whole, n), label, make([]byte, n), false) }
+	var running [WholeWords]uint64
+	write := func(label string, n int) { EndPiece(&running, BeginPiece(&running, n), label, make([]byte, n), false) }
 	sum := func(digest uint64) {
-		start := BeginPiece(&whole, 64)
+		start := BeginPiece(&running, 64)
 		write("padding", 64)
-		Finish(&whole, start, digest)
+		Finish(&running, start, digest)
 	}
 	for range 50 {
 		write("small pieces", 4)
@@ -246,7 +248,7 @@ func TestHashWrittenInPiecesIsOneEvent(t *testing.T) {
 	write("too short", 63)
 	sum(2)
 	write("reset", 40)
-	Reset(&whole)
+	Reset(&running)
 	write("reset", 40)
 	sum(3)
 	write("same digest", 200)
