@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-func TestRequire(t *testing.T) {
+func TestRequireRefusesInvalidRuns(t *testing.T) {
 	const publisher, receiver = "BenchmarkMacro/role=publisher 9 2 decodes/op\n", "BenchmarkMacro/role=receiver 9 4 decodes/op\n"
 	for text, want := range map[string]error{
 		publisher + receiver:                         nil,

@@ -14,7 +14,7 @@ func expectState(t *testing.T, l *Life, want State) {
 	}
 }
 
-func TestLife(t *testing.T) {
+func TestStateTransitions(t *testing.T) {
 	for name, stop := range map[string]func(*Life, context.CancelFunc){
 		"context ends": func(_ *Life, cancel context.CancelFunc) { cancel() },
 		"stop":         func(l *Life, _ context.CancelFunc) { l.Stop() },

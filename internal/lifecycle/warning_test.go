@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-func TestWarning(t *testing.T) {
+func TestWarningIsDueEveryTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w lifecycle.Warning
 		timesByCall := make(map[int]int)

@@ -41,7 +41,7 @@ func loadChange(t *testing.T, name string) *change.Change {
 //	asks: WORDS     the finding has no expression to watch, and its text contains WORDS
 //
 // A second comment "says: WORDS" on the line requires WORDS in the finding's text.
-func TestShapes(t *testing.T) {
+func TestFindingsMatchTestdata(t *testing.T) {
 	for _, name := range []string{"removed", "kept", "added", "iterators"} {
 		t.Run(name, func(t *testing.T) { checkMarks(t, loadChange(t, name), Traces{}) })
 	}

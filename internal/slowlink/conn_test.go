@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestConn(t *testing.T) {
+func TestDeadlinesWindowAndClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link := Link{Delay: time.Second, BitsPerSecond: 8 * maxSegmentBytes}
 		near, far := Pipe(NewLine(link), NewLine(link), nil, nil)

@@ -49,7 +49,7 @@ import ("os"; "os/exec"; "testing")
 var _, _, _ = os.Args, exec.Command, testing.Short
 `
 
-func TestMarks(t *testing.T) {
+func TestMarksRecordEnteredFunctions(t *testing.T) {
 	testutil.Slow(t)
 	for name, skip := range map[string]string{"with the check": "", "without it": "tests are off"} {
 		t.Run(name, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-func TestSuiteOfABuild(t *testing.T) {
+func TestBuildListsItsTestsAndBenchmarks(t *testing.T) {
 	c := changeOf(t, `-- f.go --
 package shapes
 type T struct{}

@@ -58,7 +58,7 @@ func TestLostEventsInvalidateTheRun(t *testing.T) {
 	}
 }
 
-func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
+func TestUncountedCopiesAreNotReportedAsZero(t *testing.T) {
 	data := exampleTrace(t)
 	binary.LittleEndian.PutUint64(data[8*recorder.HeaderCopies:], 0)
 	trace, err := Read(data)
@@ -141,7 +141,7 @@ func TestSteadyCount(t *testing.T) {
 	}
 }
 
-func TestEstimate(t *testing.T) {
+func TestEstimateMessages(t *testing.T) {
 	for name, test := range map[string]struct {
 		counts []float64 // events per call stack; all events have the same size
 		want   int

@@ -19,7 +19,7 @@ func (e nested) run(s *nesting) (variant string, isRecorded bool) {
 }
 
 // Wrapper marks a hand-written Unmarshal method, and SinceFour an event that trace format 3 did not count.
-func TestSettle(t *testing.T) {
+func TestOuterDecodeVariant(t *testing.T) {
 	const (
 		own     = OwnWrapper | SinceFour
 		dropped = "not recorded"
