@@ -100,6 +100,7 @@ func TestTemplate(t *testing.T) {
 	}
 }
 
+// Committed data survives both Stop and Kill.
 func TestRestart(t *testing.T) {
 	s := postgrestest.Start(t)
 	createTable(t, s.URL())

@@ -21,7 +21,7 @@ type shop[Tx any] struct {
 	*delivery.Delivery[Tx]
 	db             database[Tx]
 	ledger         *ledger
-	initialEffects int
+	initialEffects int // effects that were committed before the shop was opened
 }
 
 // database adds to a delivery.Database what a shop needs for its own tables.
