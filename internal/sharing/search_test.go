@@ -363,7 +363,7 @@ const Size = C.SIZE
 	checkMarks(t, c, Traces{})
 }
 
-func TestOnlyArgumentsOfUnknownCallsCanSkipReview(t *testing.T) {
+func TestArgumentOfUnknownCallNeedsReviewUnlessOnlyRead(t *testing.T) {
 	c := changeOf(t, `-- f.go --
 package shapes
 var kept []byte
