@@ -31,7 +31,8 @@ func TestLocate(t *testing.T) {
 		{"checkout without a version", "(devel)", "", checkout, builtAt, checkout},
 		{"changed checkout", pseudoVersion, "", checkout, time.Time{}, modulePath + "@" + pseudoVersion},
 		{
-			"changed dirty checkout", pseudoVersion + "+dirty", "", checkout, time.Time{},
+			"changed dirty checkout", pseudoVersion + "+dirty", "", checkout,
+			time.Time{},
 			"go.mod has changed since it was built",
 		},
 		{"deleted checkout", "(devel)", "", t.TempDir(), builtAt, "its checkout cannot be found"},
