@@ -30,7 +30,7 @@ func TestCheckCommand(t *testing.T) {
 		Dir:                 "testdata/check",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			env.Vars, env.Cd = append(env.Vars, checkFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
+			env.Vars, env.Cd = append(env.Vars, writeFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
 			if runtime.GOOS == "darwin" { // where the user's cache is below HOME, whatever XDG_CACHE_HOME says
 				env.Setenv("HOME", env.Getenv("XDG_CACHE_HOME"))
 			}
@@ -46,8 +46,8 @@ func TestCheckCommand(t *testing.T) {
 	})
 }
 
-// checkFixture writes the module into dir/repo, and returns the environment in which to check it.
-func checkFixture(t testing.TB, dir string) []string {
+// writeFixture writes the module into dir/repo, and returns the environment in which to check it.
+func writeFixture(t testing.TB, dir string) []string {
 	module, err := txtar.ParseFile("testdata/check-module.txtar")
 	if err == nil {
 		err = txtar.Write(module, dir)
@@ -58,7 +58,7 @@ func checkFixture(t testing.TB, dir string) []string {
 	return testutil.CheckEnvironment(t, dir)
 }
 
-// commit commits everything, on the branch main of a new repository if there is none here.
+// commitAll is the scripts' command commit. It commits all files, and first creates a repository if there is none.
 func commitAll(ts *testscript.TestScript, _ bool, _ []string) {
 	if _, err := os.Stat(ts.MkAbs(".git")); err != nil {
 		ts.Check(ts.Exec("git", "init", "-q", "-b", "main"))
@@ -67,7 +67,7 @@ func commitAll(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Check(ts.Exec("git", "commit", "-q", "-m", "change"))
 }
 
-// edit SCRIPT FILE… edits files with sed, whose own flag for that differs between Linux and macOS.
+// edit SCRIPT FILE… applies a sed script to files in place. It avoids sed -i, which differs between Linux and macOS.
 func edit(ts *testscript.TestScript, _ bool, args []string) {
 	for _, file := range args[1:] {
 		ts.Check(ts.Exec("sed", args[0], file))
@@ -75,17 +75,17 @@ func edit(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// checks CODE ARGS… runs msgpath-check and wants its exit code. It must leave no temporary file,
-// and change no other, in git's directories either.
+// checks CODE ARGS… runs msgpath-check and expects the exit code CODE. The command must not leave a temporary file
+// or change any file outside the cache, not even in .git.
 func checks(ts *testscript.TestScript, neg bool, args []string) {
-	before := filesOf(ts)
+	before := hashFiles(ts)
 	scripttest.Exits(ts, neg, append([]string{args[0], "msgpath-check"}, args[1:]...))
-	if changes := cmp.Diff(before, filesOf(ts)); changes != "" {
+	if changes := cmp.Diff(before, hashFiles(ts)); changes != "" {
 		ts.Fatalf("msgpath-check changed files (-before +after):\n%s", changes)
 	}
 }
 
-func filesOf(ts *testscript.TestScript) map[string]string {
+func hashFiles(ts *testscript.TestScript) map[string]string {
 	files := make(map[string]string)
 	ts.Check(filepath.WalkDir(ts.Getenv("WORK"), func(name string, entry fs.DirEntry, err error) error {
 		if name == ts.Getenv("XDG_CACHE_HOME") {
@@ -104,7 +104,7 @@ func filesOf(ts *testscript.TestScript) map[string]string {
 func BenchmarkRepeatedCheck(b *testing.B) {
 	testutil.Slow(b)
 	dir := b.TempDir()
-	env := checkFixture(b, dir)
+	env := writeFixture(b, dir)
 	shell := func(script string) string {
 		sh := exec.CommandContext(b.Context(), "sh", "-ec", script)
 		sh.Dir, sh.Env = filepath.Join(dir, "repo"), append(os.Environ(), env...)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if release := os.Getenv("TEST_LAST_GO"); release != "" { // a script makes this release of Go an untested one
+	if release := os.Getenv("TEST_LAST_GO"); release != "" { // lets a script make the installed Go look untested
 		gorelease.LastTested = release
 	}
 	testscript.Main(m, map[string]func(){"msgpath-check": main})

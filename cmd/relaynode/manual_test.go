@@ -25,8 +25,8 @@ func TestNodeTutorial(t *testing.T) {
 	followManual(t, "docs/node.md", "Two nodes")
 }
 
-// followManual runs the blocks below a heading. Those marked "sh node" keep running, on free
-// ports: the page's ports 8645 and 8646 stand for the first and second REST API that they open.
+// followManual runs the code blocks below heading in the document name. Blocks marked "sh node" start nodes that keep
+// running, on free ports. The page's ports 8645 and 8646 stand for the first and second REST API of these nodes.
 // Other commands must print the block that follows them, and are repeated until they do, since
 // the nodes connect and store in the background.
 func followManual(t *testing.T, name, heading string) {
@@ -56,10 +56,11 @@ func followManual(t *testing.T, name, heading string) {
 	}
 }
 
+// A manualReader runs commands as a reader of the manual would.
 type manualReader struct {
 	*testing.T
-	dir, peer string
-	http      []string
+	dir, peer string   // peer is the value of $PEER: the last address that a node has logged
+	http      []string // addresses of the REST APIs
 }
 
 // start runs a node, or relaynode dev, and returns when it is ready.

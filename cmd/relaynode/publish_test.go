@@ -22,19 +22,19 @@ var siteSink = counters.NewSite("relaynodetest.sink")
 
 // publish FROM TO TOPIC N connects a source to the relaynode at address FROM
 // and a sink to the one at TO, has the source publish N messages, and waits
-// until the sink has them all, when each relaynode on the way has accepted them.
+// until the sink has them all. By then, each relaynode on the way has accepted them.
 func publish(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 4 {
 		ts.Fatalf("usage: publish FROM TO TOPIC N")
 	}
 	n, err := strconv.Atoi(args[3])
 	ts.Check(err)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout)
 	defer cancel()
-	source, stopSource, err := end(ctx, args[0], args[2])
+	source, stopSource, err := startEndpoint(ctx, args[0], args[2])
 	ts.Check(err)
 	arrived := make(chan bool, n+1000)
-	_, stopSink, err := end(ctx, args[1], args[2], func(_ context.Context, env *message.Envelope) error {
+	_, stopSink, err := startEndpoint(ctx, args[1], args[2], func(_ context.Context, env *message.Envelope) error {
 		m, err := env.Message(siteSink)
 		arrived <- m.GetEphemeral()
 		return err
@@ -46,8 +46,8 @@ func publish(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(errors.Join(err, stopSource(), stopSink()))
 }
 
-// end runs a node that is connected to the one at address.
-func end(ctx context.Context, address, topic string, stages ...relay.Stage) (n *node.Node, stop func() error, err error) {
+// startEndpoint starts a source or sink node, connects it to the node at address, and waits for a mesh on topic.
+func startEndpoint(ctx context.Context, address, topic string, stages ...relay.Stage) (n *node.Node, stop func() error, err error) {
 	to, err := peer.AddrInfoFromString(address)
 	if err != nil {
 		return nil, nil, err
@@ -74,7 +74,7 @@ func end(ctx context.Context, address, topic string, stages ...relay.Stage) (n *
 }
 
 // transfer publishes n messages once the way to the sink is complete, and waits
-// until they have arrived.
+// until they have arrived. For each message at the sink, arrived reports whether it is ephemeral.
 func transfer(ctx context.Context, source *node.Node, topic string, n int, arrived <-chan bool) error {
 	if err := probe(ctx, source, topic, arrived); err != nil {
 		return err
@@ -100,8 +100,8 @@ func transfer(ctx context.Context, source *node.Node, topic string, n int, arriv
 // probe publishes ephemeral messages, which no archive keeps, until one has
 // arrived: then every node on the way has grafted the next.
 func probe(ctx context.Context, source *node.Node, topic string, arrived <-chan bool) error {
-	every := time.NewTicker(100 * time.Millisecond)
-	defer every.Stop()
+	ticker := time.NewTicker(100 * time.Millisecond)
+	defer ticker.Stop()
 	for i := 0; ; i++ {
 		if err := send(ctx, source, topic, i, true); err != nil {
 			return err
@@ -109,7 +109,7 @@ func probe(ctx context.Context, source *node.Node, topic string, arrived <-chan 
 		select {
 		case <-arrived:
 			return nil
-		case <-every.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return fmt.Errorf("no probe arrived: %w", ctx.Err())
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestReleasedCommandLines(t *testing.T) {
-	config := filepath.Join(t.TempDir(), "node.toml") // which the parser reads
+	config := filepath.Join(t.TempDir(), "node.toml") // must exist, because the parser reads it
 	if err := os.WriteFile(config, []byte("sync = true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/node"
 )
 
-// stopWhenReady is a node's log that stops it once it has started.
+// stopWhenReady collects a node's log, and stops the node once it logs that it is ready.
 type stopWhenReady struct {
 	stop context.CancelFunc
 	mu   sync.Mutex

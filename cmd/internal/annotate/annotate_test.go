@@ -14,10 +14,10 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-var check = Output{Title: "msgpath check"}
+var checkOutput = Output{Title: "msgpath check"}
 
 func TestMain(m *testing.M) {
-	os.Unsetenv("GITHUB_STEP_SUMMARY") // of the job that runs these tests
+	os.Unsetenv("GITHUB_STEP_SUMMARY") // do not write to the summary of the CI job that runs these tests
 	m.Run()
 }
 
@@ -28,7 +28,7 @@ func TestSummary(t *testing.T) {
 	}
 	t.Setenv("GITHUB_STEP_SUMMARY", name)
 	result := diff.Result{Causes: []diff.Cause{{Sentence: "copies"}}}
-	if err := errors.Join(check.Write(io.Discard, "github", result), check.Write(io.Discard, "text", result), WriteGate(io.Discard, gate.Report{})); err != nil {
+	if err := errors.Join(checkOutput.Write(io.Discard, "github", result), checkOutput.Write(io.Discard, "text", result), WriteGate(io.Discard, gate.Report{})); err != nil {
 		t.Fatal(err)
 	}
 	const want = "earlier\n### msgpath check\n\n- **WORSE**: copies\n\n### msgpath gate\n\n"
@@ -38,7 +38,7 @@ func TestSummary(t *testing.T) {
 
 	t.Setenv("GITHUB_STEP_SUMMARY", filepath.Join(name, "below a file"))
 	var out strings.Builder
-	if err := check.Write(&out, "github", result); err != nil || !strings.Contains(out.String(), "::copies\n::warning title=msgpath check::the verdict is not in the summary") {
+	if err := checkOutput.Write(&out, "github", result); err != nil || !strings.Contains(out.String(), "::copies\n::warning title=msgpath check::the verdict is not in the summary") {
 		t.Errorf("with a summary that cannot be written: %v\n%s", err, &out)
 	}
 }
@@ -57,7 +57,7 @@ func TestEntriesFitTheSettings(t *testing.T) {
 	}
 }
 
-// GitHub shows ten errors of a step. A cause with many lines or figures must leave room for the next.
+// GitHub shows only ten errors per step. A cause with many lines or figures must not crowd out the next cause.
 func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
 	lines := strings.Fields("go.mod:1 go.mod:2 go.mod:3")
 	value := 2.0
@@ -66,7 +66,7 @@ func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
 	}
 	for name, write := range map[string]func(io.Writer) error{
 		"diff": func(w io.Writer) error {
-			return check.Write(w, "github", diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: lines}, {Sentence: "decodes", Lines: lines}}})
+			return checkOutput.Write(w, "github", diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: lines}, {Sentence: "decodes", Lines: lines}}})
 		},
 		"gate": func(w io.Writer) error {
 			return WriteGate(w, gate.Report{Results: []gate.Result{failed(1, "copies"), failed(1, "copies"), failed(2, "decodes")}})
@@ -88,7 +88,7 @@ func TestReviewIsAtItsLine(t *testing.T) {
 	for strict, level := range map[bool]string{false: "warning", true: "error"} {
 		after := verdict.Record{Aliasing: &verdict.Aliasing{Copies: []verdict.AliasCopy{removed}, Strict: strict}}
 		var out strings.Builder
-		if err := check.Write(&out, "github", diff.WithAliasing(diff.Result{}, verdict.Record{}, after)); err != nil {
+		if err := checkOutput.Write(&out, "github", diff.WithAliasing(diff.Result{}, verdict.Record{}, after)); err != nil {
 			t.Fatal(err)
 		}
 		first, _, _ := strings.Cut(out.String(), "\n")
@@ -112,7 +112,7 @@ func TestModuleEnteredThroughALink(t *testing.T) {
 	}
 	t.Chdir(link)
 	var out strings.Builder
-	err = check.Write(&out, "github", diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: []string{"go.mod:1"}}}})
+	err = checkOutput.Write(&out, "github", diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: []string{"go.mod:1"}}}})
 	if err != nil || !strings.HasPrefix(out.String(), "::error file=shop/go.mod,line=1,") {
 		t.Errorf("want the file's name within the repository: %v\n%s", err, &out)
 	}

@@ -12,7 +12,7 @@ func TestAdviceToDeclareTheSize(t *testing.T) {
 		m.traces[0].Runs[0].SizeFrom = verdict.SizeDeclared
 		return m
 	}
-	halves := func() measurement { return traceOf(codec, traced{name: "Handle", copies: 16, bytes: 2100}) }
+	halves := func() measurement { return traceOf(codec, tracedRow{name: "Handle", copies: 16, bytes: 2100}) }
 	for name, tt := range map[string]struct {
 		before, after measurement
 		advises       bool
@@ -23,7 +23,7 @@ func TestAdviceToDeclareTheSize(t *testing.T) {
 		"fewer copies":       {copying(16), copying(8), false},
 		"another event":      {encoding(), encoding("json.Marshal"), false},
 	} {
-		if _, text := printed(t, observed(unedited(tt.before, tt.after))); strings.Contains(text, "b.SetBytes") != tt.advises {
+		if _, text := judgeAndPrint(t, observed(unedited(tt.before, tt.after))); strings.Contains(text, "b.SetBytes") != tt.advises {
 			t.Errorf("%s: got %s", name, text)
 		}
 	}

@@ -77,7 +77,7 @@ codec/frame_test.go:6:2: no required module provides package example.org/shop/fr
 	for _, round := range []struct{ text, output, want string }{
 		{source, output, want},
 		{want, inSignature, withoutHelper},
-		{withoutHelper, inSignature, withoutHelper}, // which ends the builds
+		{withoutHelper, inSignature, withoutHelper}, // an unchanged file ends the cycle of stubbing and building
 		{want, "./frame_test.go:18:23: undefined: Size", want},
 		{want, "./frame_test.go:18:9: undefined: frame", strings.Replace(want, "func (f frame) size() int "+stubBody, "", 1)},
 	} {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRenamedBenchmark(t *testing.T) {
-	serving := func(copies float64) measurement { return traceOf(codec, traced{name: "Serve", copies: copies}) }
+	serving := func(copies float64) measurement { return traceOf(codec, tracedRow{name: "Serve", copies: copies}) }
 	sameCode := []string{handle.Function}
 	for name, tt := range map[string]struct {
 		formerNames   []string
@@ -22,7 +22,7 @@ func TestRenamedBenchmark(t *testing.T) {
 	} {
 		serve := subject{Benchmark: gotree.Benchmark{Package: codec, Function: "BenchmarkServe"}, isNew: true, formerNames: tt.formerNames}
 		old := trialOf(removed, baseline{ownRun: copying(2)}, measurement{})
-		_, text := printed(t, observed(trialOf(serve, baseline{before: tt.before}, tt.after), old))
+		_, text := judgeAndPrint(t, observed(trialOf(serve, baseline{before: tt.before}, tt.after), old))
 		if !strings.HasPrefix(text, tt.begins) {
 			t.Errorf("%s: got %s", name, text)
 		}

@@ -13,20 +13,21 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// A machine makes pairs whose log ratio is normal. Each takes some virtual time.
+// A machine simulates pairs of benchmark runs, one before and one after a change, in virtual time. The logarithm of the
+// ratio of their times is normally distributed.
 type machine struct {
 	random    *rand.Rand
-	deviation []float64 // by series
+	deviation []float64 // standard deviation of the log ratio, for each series (benchmark)
 	slowdown  float64
-	each      time.Duration
+	pairTime  time.Duration
 }
 
 func (m machine) pair(_, series int) (before, after float64, err error) {
-	time.Sleep(m.each)
+	time.Sleep(m.pairTime)
 	return 1, (1 + m.slowdown) * math.Exp(m.deviation[series]*m.random.NormFloat64()), nil
 }
 
-// run makes the pilot and the rounds, and returns the times of each series, before and after.
+// run lets Choose run its pilot, and then runs the planned rounds. It returns the {before, after} times of each series.
 func (m machine) run(t *testing.T) [][][2]float64 {
 	t.Helper()
 	plan, err := Choose(len(m.deviation), len(m.deviation), m.pair)
@@ -41,7 +42,7 @@ func (m machine) run(t *testing.T) [][][2]float64 {
 	return times
 }
 
-// answer times the first series for as many rounds as a pilot chooses, and returns what diff says.
+// answer times the first series for as many rounds as Choose plans, and returns diff's answer, such as diff.Slower.
 func (m machine) answer(t *testing.T) string {
 	var sides [2]verdict.Record
 	series := verdict.Series{Scenario: "micro", Path: "zerocopy"}
@@ -60,7 +61,7 @@ func TestPowerAndFalsePositiveRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const trials = 400
 		for _, deviation := range []float64{0.02, 0.1} {
-			m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{deviation}, each: 250 * time.Millisecond}
+			m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{deviation}, pairTime: 250 * time.Millisecond}
 			alarms, detections := 0, 0
 			for range trials {
 				if m.slowdown = 0; m.answer(t) != diff.NoChange {
@@ -80,7 +81,7 @@ func TestPowerAndFalsePositiveRate(t *testing.T) {
 
 func TestNoisySeriesGetsTheTimeThatOthersLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0.04, 5}, each: time.Second}
+		m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0.04, 5}, pairTime: time.Second}
 		started := time.Now()
 		times := m.run(t)
 		quiet, usual, noisy := len(times[0]), len(times[1]), len(times[2])
@@ -91,13 +92,13 @@ func TestNoisySeriesGetsTheTimeThatOthersLeave(t *testing.T) {
 }
 
 func TestSlowSeriesSpendTheirTimeOnRoundsAndNotOnPilot(t *testing.T) {
-	for each, want := range map[time.Duration]int{4 * time.Second: 20, time.Minute: Fewest} {
+	for pairTime, want := range map[time.Duration]int{4 * time.Second: 20, time.Minute: Fewest} {
 		synctest.Test(t, func(t *testing.T) {
-			m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0}, each: each}
+			m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0}, pairTime: pairTime}
 			started := time.Now()
 			rounds := len(m.run(t)[1])
-			if pilot := time.Since(started) - time.Duration(2*rounds)*each; rounds != want || pilot != 2*each {
-				t.Errorf("pairs of %s: %d rounds after a pilot of %s, want %d after one round", each, rounds, pilot, want)
+			if pilot := time.Since(started) - time.Duration(2*rounds)*pairTime; rounds != want || pilot != 2*pairTime {
+				t.Errorf("pairs of %s: %d rounds after a pilot of %s, want %d after one round", pairTime, rounds, pilot, want)
 			}
 		})
 	}

@@ -28,7 +28,7 @@ func traceBlake3(t *testing.T, version string) verdict.Record {
 	return traceBenchmarks(t, buildBenchmark(t, dir, "."), "N=20")
 }
 
-// Users have either version, and an update must be no change to trace and check.
+// Both versions of the library are in use. msgpath trace and msgpath check must not report an upgrade as a change.
 func TestBlake3Versions(t *testing.T) {
 	skipUnlessLong(t)
 	older, newer := traceBlake3(t, "v0.2.4"), traceBlake3(t, "v0.3.0")

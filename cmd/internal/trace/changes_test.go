@@ -18,8 +18,9 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// buildVersion builds the version of testdata/changes that has the lines with a mark, and removes
-// its source. It returns the program and the lines of its files.
+// buildVersion builds one version of testdata/changes, whose files mark lines with - and + like a diff. It keeps the
+// lines that begin with mark, and drops those with otherMark. It deletes the built source, and returns the test binary
+// and the lines of each file.
 func buildVersion(t *testing.T, mark, otherMark string) (program string, files map[string][]string) {
 	dir, files := t.TempDir(), make(map[string][]string)
 	changes := os.DirFS("testdata/changes")
@@ -57,11 +58,11 @@ func buildVersion(t *testing.T, mark, otherMark string) (program string, files m
 	return program, files
 }
 
-func only(r verdict.Record, benchmark string) verdict.Record {
+func onlyBenchmark(r verdict.Record, benchmark string) verdict.Record {
 	return r.Only(func(s verdict.Series, _ int) bool { return s.Path == benchmark })
 }
 
-// compare returns the result, and its text with single spaces.
+// compare returns the result of diff.Compare, and its text with each run of white space replaced by one space.
 func compare(t *testing.T, before, after verdict.Record, o diff.Options) (diff.Result, string) {
 	var text strings.Builder
 	result := diff.Compare(before, after, o)
@@ -71,7 +72,7 @@ func compare(t *testing.T, before, after verdict.Record, o diff.Options) (diff.R
 	return result, strings.Join(strings.Fields(text.String()), " ")
 }
 
-// TestChanges compares two versions of a package, and requires the verdict and the lines it names.
+// TestChanges compares two versions of a package, and checks each verdict and the source lines that it names.
 func TestChanges(t *testing.T) {
 	testutil.Slow(t)
 	oldProgram, oldFiles := buildVersion(t, "-", "+")
@@ -79,7 +80,8 @@ func TestChanges(t *testing.T) {
 	before, after := traceBenchmarks(t, oldProgram), traceBenchmarks(t, newProgram)
 	strict := diff.Options{StrictAllocs: true}
 
-	// In a pattern, {text} is the first line with that text: in the new version if it has one.
+	// In a pattern, {text} stands for the file:line of the first line that contains text.
+	// The new version is searched first.
 	placeholder := regexp.MustCompile(`\{[^}]+\}`)
 	lineOf := func(text string) string {
 		for _, files := range []map[string][]string{newFiles, oldFiles} {
@@ -94,8 +96,8 @@ func TestChanges(t *testing.T) {
 	}
 	for benchmark, want := range map[string]struct {
 		exit  int
-		says  string // at the start
-		lines int    // that all causes name
+		says  string // a pattern for the start of the verdict
+		lines int    // how many distinct lines the causes name
 	}{
 		"JustAbove":        {1, `WORSE: {(nil), body} copies every message once more \(1.00 kB\), in BenchmarkJustAbove \d+ \| body = append\(..byte\(nil\), body...\) SAME`, 1},
 		"TwoAbove":         {1, `WORSE: {body = bytes.Clone} copies every message once more`, 1},
@@ -131,7 +133,7 @@ func TestChanges(t *testing.T) {
 		"SecondWrite":          {0, `COSTLIER: .* makes a write system call once more per message.* BETTER: .* copies every message once less`, 1},
 	} {
 		t.Run(benchmark, func(t *testing.T) {
-			before, after := only(before, benchmark), only(after, benchmark)
+			before, after := onlyBenchmark(before, benchmark), onlyBenchmark(after, benchmark)
 			result, text := compare(t, before, after, strict)
 			lines := make(map[string]bool)
 			for _, cause := range result.Causes {
@@ -181,7 +183,7 @@ func TestChanges(t *testing.T) {
 	})
 
 	t.Run("allocations are advisory by default", func(t *testing.T) {
-		before, after := only(before, "Allocation"), only(after, "Allocation")
+		before, after := onlyBenchmark(before, "Allocation"), onlyBenchmark(after, "Allocation")
 		result, text := compare(t, before, after, diff.Options{})
 		statements, _, _ := strings.Cut(text, "before after")
 		if result.Exit != 0 || !strings.HasPrefix(text, "COSTLIER") || strings.Contains(statements, "heap allocations") {
@@ -195,7 +197,7 @@ func TestChanges(t *testing.T) {
 	})
 
 	t.Run("the allocation of a new copy is among its places", func(t *testing.T) {
-		result, text := compare(t, only(before, "TwoAbove"), only(after, "TwoAbove"), strict)
+		result, text := compare(t, onlyBenchmark(before, "TwoAbove"), onlyBenchmark(after, "TwoAbove"), strict)
 		if len(result.Causes) != 1 || len(result.Causes[0].Places) != 2 || result.Causes[0].Places[1].Event != "alloc" {
 			t.Errorf("%s: %+v", text, result.Causes)
 		}
@@ -214,7 +216,7 @@ func TestChanges(t *testing.T) {
 	})
 
 	t.Run("each stage that shares a helper has a row", func(t *testing.T) {
-		text := ledger(t, only(before, "Stages"), only(after, "Stages"))
+		text := ledgerText(t, onlyBenchmark(before, "Stages"), onlyBenchmark(after, "Stages"))
 		if !regexp.MustCompile(`shop.sumOf \S+ ` + lineOf("{func publish}") + ` 1 \(900 B\) 1 \(900 B\) shop.sumOf \S+ \S+ 1 \(800 B\) ·`).MatchString(text) {
 			t.Error(text)
 		}
@@ -226,14 +228,14 @@ func TestChanges(t *testing.T) {
 			if _, text := compare(t, alone, alone, strict); strings.Contains(text, "quickjson") != isSilent {
 				t.Errorf("%s: %s", benchmark, text)
 			}
-			if text := ledger(t, alone); !strings.Contains(text, "quickjson looks like a codec") || strings.Contains(text, "lower min-bytes") != isSilent {
+			if text := ledgerText(t, alone); !strings.Contains(text, "quickjson looks like a codec") || strings.Contains(text, "lower min-bytes") != isSilent {
 				t.Errorf("%s: %s", benchmark, text)
 			}
 		}
 	})
 
 	t.Run("few iterations", func(t *testing.T) {
-		few := only(traceBenchmarks(t, oldProgram, "N=10"), "Renamed")
+		few := onlyBenchmark(traceBenchmarks(t, oldProgram, "N=10"), "Renamed")
 		if _, text := compare(t, few, few, strict); !strings.Contains(text, "Note: with fewer than 20 messages") {
 			t.Error(text)
 		}
@@ -248,13 +250,13 @@ func TestChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, text := compare(t, only(before, "JustAbove"), only(after, "JustAbove"), strict); !strings.Contains(text, "the candidates are "+lineOf("{(nil), body}")+" and") {
+		if _, text := compare(t, onlyBenchmark(before, "JustAbove"), onlyBenchmark(after, "JustAbove"), strict); !strings.Contains(text, "the candidates are "+lineOf("{(nil), body}")+" and") {
 			t.Error(text)
 		}
 	})
 }
 
-func ledger(t *testing.T, traces ...verdict.Record) string {
+func ledgerText(t *testing.T, traces ...verdict.Record) string {
 	var text strings.Builder
 	if err := verdict.WriteLedger(&text, []string{"old", "new"}[:len(traces)], traces, false); err != nil {
 		t.Fatal(err)

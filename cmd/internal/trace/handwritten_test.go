@@ -11,7 +11,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// TestHandWritten moves a codec or a hash into and out of hand-written methods.
+// TestHandWritten moves a codec or a hash into and out of hand-written methods. The words in the table select the work
+// of the benchmark in testdata/shapes/handwritten.
 func TestHandWritten(t *testing.T) {
 	testutil.Slow(t)
 	program := buildBenchmark(t, "shapes", "./handwritten")

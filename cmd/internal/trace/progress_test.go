@@ -19,7 +19,8 @@ func (s *screen) Show(status string) { s.WriteString(status) }
 func (s *screen) IsTerminal() bool   { return s.isTerminal }
 
 func TestProgress(t *testing.T) {
-	// b002 is compiled by the time of the dry run, which names it all the same. b003 has the flags of Go 1.28.
+	// commands is the output of a dry run. It lists b002, although b002 has been compiled by then. The command for b003
+	// has the flags of Go 1.28.
 	const commands = `mkdir -p $WORK/b002/
 /bin/msgpath trace-toolexec /go/compile -o $WORK/b002/_pkg_.a -p bufio
 /bin/msgpath trace-toolexec /go/compile -o $WORK/export/b003.a -linkobj $WORK/b003/_go_.o -p net
@@ -34,7 +35,7 @@ func TestProgress(t *testing.T) {
 		name       string
 		isTerminal bool
 		dryRun     func(context.Context) []byte
-		seconds    int // of the build
+		seconds    int // how long the build takes
 		want       string
 	}{
 		{"short", true, dryRun, 9, ""},

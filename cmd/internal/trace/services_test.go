@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// service decodes each line of its input.
+// service is the source of a program that decodes each line of its input.
 const service = `package main
 
 import (
@@ -32,7 +32,7 @@ func main() {
 }
 `
 
-// buildServices builds commands from their sources, by name, and returns the directory that has them.
+// buildServices builds a traced command for each name and source in sources, and returns the directory of the binaries.
 func buildServices(t *testing.T, sources map[string]string) string {
 	t.Helper()
 	t.Setenv("GOWORK", "off")
@@ -51,13 +51,13 @@ func buildServices(t *testing.T, sources map[string]string) string {
 		write(name+"/main.go", text)
 	}
 	args := []string{"build", "-C", dir, "-ldflags=-w", "-o", bin, "./..."}
-	if code, err := Go(t.Context(), args, Options{Settings: custom, Stdout: t.Output(), Stderr: t.Output()}); err != nil || code != 0 {
+	if code, err := Go(t.Context(), args, Options{Settings: customSettings, Stdout: t.Output(), Stderr: t.Output()}); err != nil || code != 0 {
 		t.Fatalf("go %s: exit code %d, %v", args, code, err)
 	}
 	return bin
 }
 
-// serve gives a service some messages, and returns the name of its trace.
+// serve runs the command bin/name with that many messages as input, and returns the path of its trace.
 func serve(t *testing.T, bin, name string, messages int) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -116,14 +116,14 @@ func TestRenamedEventFails(t *testing.T) {
 		})
 	}
 
-	alone, beside := readAll(t, renamed), readAll(t, renamed, orders)
+	alone, withOrders := readAll(t, renamed), readAll(t, renamed, orders)
 	if !slices.Contains(alone.Limitations, "Not traced: decode=main.decode is in no package of this program.") {
 		t.Errorf("limitations are %q", alone.Limitations)
 	}
 	noted := func(r verdict.Record) bool {
 		return strings.Contains(strings.Join(diff.Compare(r, r, diff.Options{}).Notes, " "), "decode=main.decode names no function")
 	}
-	if !noted(alone) || noted(beside) {
-		t.Errorf("want a note only where no program has the function: %v, %v", alone.Settings, beside.Settings)
+	if !noted(alone) || noted(withOrders) {
+		t.Errorf("want a note only where no program has the function: %v, %v", alone.Settings, withOrders.Settings)
 	}
 }

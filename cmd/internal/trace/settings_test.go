@@ -35,10 +35,11 @@ func TestParseSettings(t *testing.T) {
 	}
 }
 
-// TestPastedEntry follows the instructions for a new entry, and requires valid settings that have it.
+// TestPastedEntry pastes a new accept entry into a settings file as the printed instructions say. The result must be
+// valid and contain the entry.
 func TestPastedEntry(t *testing.T) {
 	for _, tt := range []struct {
-		start, replaced, end string // the file; the printed lines go between its start and its end
+		start, replaced, end string // the three parts of the file; the printed lines replace the middle one
 		instruction          string
 		entries              int
 	}{

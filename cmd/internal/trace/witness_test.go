@@ -17,8 +17,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// TestWitness holds the counts of msgpath.lock to a trace of the same benchmark, which knows
-// nothing of the counters. Both nodes are in one process, so their counts are one sum.
+// TestWitness checks the counts in msgpath.lock, which come from counters in the code, against an independent witness:
+// a trace of the same benchmark. Both nodes run in one process, so the trace has the sum of their counts.
 func TestWitness(t *testing.T) {
 	testutil.Slow(t)
 	const root = "../../.."
@@ -34,21 +34,21 @@ func TestWitness(t *testing.T) {
 	}
 	for _, flags := range []string{"--path=baseline", "--path=envelope", "--path=zerocopy", "--path=zerocopy --archive=disk"} {
 		t.Run(flags, func(t *testing.T) {
-			counted, traced := witness(t.Context(), t, program, flags)
+			counted, traced := runMacro(t.Context(), t, program, flags)
 			compareWitness(t, lock, counted, traced)
 			checkPayloadCopies(t, lock, counted.Series()[0], traced)
 		})
 	}
 }
 
-// witnessed is the number of messages, with those of the warm-up. The program declares none, so
-// its chains are totals.
-const witnessed = 220
+// totalMessages includes the warm-up. The program declares no message count to the tracer, so the counts in its trace
+// are totals, not counts per message.
+const totalMessages = 220
 
-// witness runs the benchmark's macro on one path. It returns what the counters saw and what
-// the trace saw. With BLAKE3, the message hash of a zerocopy node would reuse the digest of
-// the gossip id, and no second pass over the payload would be there to see.
-func witness(ctx context.Context, t *testing.T, program, flags string) (counted, traced verdict.Record) {
+// runMacro runs "bench macro" with flags, and returns the results of the counters and of the trace.
+// It uses SHA-256. With BLAKE3, the message hash of a zerocopy node would reuse the digest of
+// the gossip id, so the trace would have no second pass over the payload to find.
+func runMacro(ctx context.Context, t *testing.T, program, flags string) (counted, traced verdict.Record) {
 	dir := t.TempDir()
 	run := exec.CommandContext(ctx, program, "bench", "macro", "--runs", "1", "--messages", "200", "--warmup", "20",
 		"--whole-runs", "--hash", "waku-sha256", "--out", dir, "--json", "-")
@@ -74,32 +74,32 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 	want, sites, have := make(map[place]float64), make(map[place][]string), make(map[place]float64)
 	series := counted.Series()[0]
 	for _, f := range lock.Facts {
-		if f.Series == series && f.Event != "copy" { // a copy is a part of its decode
+		if f.Series == series && f.Event != "copy" { // checkPayloadCopies compares the copies
 			at := place{strings.TrimPrefix(f.Event, "id_"), strings.Join(counted.LinesAt(f.Place), " ")}
 			want[at] += f.Count
 			sites[at] = append(sites[at], f.Node+" "+f.Site)
 		}
 	}
 	for _, chain := range traced.Chains {
-		if chain.Event == "copy" || chain.Bytes < 1000*chain.Count { // the counters are about payloads
+		if chain.Event == "copy" || chain.Bytes < 1000*chain.Count { // the counters count only work on payloads
 			continue
 		}
-		if chain.Codec == "crc32" && chain.Site == "segments.Checksum" { // of a file archive, and no message hash
+		if chain.Codec == "crc32" && chain.Site == "segments.Checksum" { // a file archive's checksum, not a message hash
 			continue
 		}
-		chain.Count /= witnessed
+		chain.Count /= totalMessages
 		at := slices.IndexFunc(chain.Frames, func(frame string) bool {
-			return slices.ContainsFunc(slices.Collect(maps.Keys(want)), func(p place) bool { return p.event == chain.Event && counts(p.lines, frame) })
+			return slices.ContainsFunc(slices.Collect(maps.Keys(want)), func(p place) bool { return p.event == chain.Event && hasCounterFor(p.lines, frame) })
 		})
 		if at >= 0 {
 			for p := range want {
-				if p.event == chain.Event && counts(p.lines, chain.Frames[at]) {
+				if p.event == chain.Event && hasCounterFor(p.lines, chain.Frames[at]) {
 					have[p] += chain.Count
 				}
 			}
 			continue
 		}
-		// What no counter counts: allocations and system calls, libraries, and the benchmark's own checks.
+		// No counter is expected for allocations, system calls, work inside libraries, or the benchmark's own checks.
 		countable := !slices.Contains([]string{"alloc", "read", "write"}, chain.Event)
 		if countable && !chain.Library && !isRPCDecode(chain) && !byHarness(chain) && chain.Count >= 0.1 {
 			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
@@ -114,7 +114,7 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 }
 
 // isRPCDecode reports whether a chain is gossipsub's decode of an RPC. Its call site is the relay's
-// stream handler, which calls gossipsub's.
+// stream handler, which calls gossipsub's handler.
 func isRPCDecode(c verdict.Chain) bool {
 	return c.Event == "decode" && strings.HasPrefix(c.Line, "relay/internal/peerio/inbound.go:") &&
 		slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.Contains(frame, "(*PubSub).handleNewStream") })
@@ -126,9 +126,9 @@ var streamWrappers = []string{
 	"node.(*meteredConn).Write",
 }
 
-// checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
-// below the node's functions, and logs who copies payloads. An encode writes the payload into the
-// wire message, which the lock has as an encode.
+// checkPayloadCopies compares the lock's copies per message with the payload copies that the trace found in calls from
+// the node's functions, and logs each call site that copies payloads. It leaves out the copy into the wire message,
+// which the lock counts as an encode, and the other expected copies that the switch lists.
 func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series, traced verdict.Record) {
 	size := lock.Values(series, "encoded bytes/msg", verdict.Where{Site: "relay.publish"})
 	if len(size) != 1 || size[0] == 0 {
@@ -139,19 +139,19 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 	}
 	own := 0.0
 	for _, site := range verdict.CallSites([]verdict.Record{traced}, verdict.Messages) {
-		payloads := site.Bytes[0] / witnessed / size[0]
+		payloads := site.Bytes[0] / totalMessages / size[0]
 		if site.Event != "copy" || byHarness(site.Chains[0][0]) || payloads < 0.05 {
 			continue
 		}
 		t.Logf("%.2f payloads are copied at %s", payloads, site.Call)
 		switch {
 		case site.Library || inEncode(site.Chains[0][0]):
-		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p's one copy below each
-		case site.Function == "node.(*meteredConn).Read" && payloads < 2: // by TLS below it: out of the record, and its buffer sliding
+		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p copies once below each wrapper
+		case site.Function == "node.(*meteredConn).Read" && payloads < 2: // TLS copies out of the record, and shifts its buffer
 		case site.Function == "relay.detach" && payloads < 1.05: // in place of the copy by gossipsub's RPC decoder
-		case site.Function == "peerio.appendMessage" && payloads < 1.05: // in place of the copy by its encoder
-		case site.Function == "coalesce.(*socket).Write" && payloads < 1.05: // of encrypted records, to save system calls
-		case site.Codec == "sqlite": // its pages, whose size does not depend on the payload
+		case site.Function == "peerio.appendMessage" && payloads < 1.05: // in place of the copy by gossipsub's RPC encoder
+		case site.Function == "coalesce.(*socket).Write" && payloads < 1.05: // joins encrypted records, to save system calls
+		case site.Codec == "sqlite": // SQLite copies pages, whose size does not depend on the payload
 		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache
 		default:
 			own += payloads
@@ -162,7 +162,7 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 	}
 }
 
-// byHarness reports whether the command or the benchmark did the work, itself or by package message.
+// byHarness reports whether code in cmd/ or bench/ did the work of c, directly or through package message.
 func byHarness(c verdict.Chain) bool {
 	for _, frame := range c.Frames[slices.Index(c.Frames, c.Site+" "+c.Line):] {
 		if _, line, _ := strings.Cut(frame, " "); !strings.HasPrefix(line, "message/") {
@@ -172,9 +172,9 @@ func byHarness(c verdict.Chain) bool {
 	return false
 }
 
-// counts reports whether a counter at one of some lines counts the call of a frame. It may
-// stand up to three lines behind the call.
-func counts(lines, frame string) bool {
+// hasCounterFor reports whether one of the counters at lines, a list of file:line separated by spaces, counts the call
+// in frame. The counter may stand up to three lines after the call.
+func hasCounterFor(lines, frame string) bool {
 	_, called, _ := strings.Cut(frame, " ")
 	file, number, _ := strings.Cut(called, ".go:")
 	n, _ := strconv.Atoi(number)

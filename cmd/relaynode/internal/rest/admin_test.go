@@ -54,7 +54,7 @@ func TestAdmin(t *testing.T) {
 		"": 2, "/connected": 2, "/service": 1, "/connected/on/0": 1, "/connected/on/1": 0,
 		"/relay": 1, "/relay/on/0": 1, "/relay/on/1": 0, "/mesh": 1, "/mesh/on/0": 1, "/mesh/on/1": 0,
 	} {
-		if got := a.get("/admin/v1/peers" + path).has(200).all(`/p2p/(\w+)`); len(got) != want || want == 1 && got[0] != id {
+		if got := a.get("/admin/v1/peers" + path).has(200).findAll(`/p2p/(\w+)`); len(got) != want || want == 1 && got[0] != id {
 			t.Errorf("peers%s: %v, want %d", path, got, want)
 		}
 	}

@@ -12,10 +12,11 @@ import (
 
 func (a *api) awaitStored(n int) {
 	a.t.Helper()
-	eventually(a.t, func() bool { return len(a.get(StorePath).all(`("messageHash")`)) == n })
+	eventually(a.t, func() bool { return len(a.get(StorePath).findAll(`("messageHash")`)) == n })
 }
 
-// One node serves its clients, each message once, and their retries reach a peer that comes later.
+// A node without a relay peer still delivers each message to its own clients, once. When a peer connects later, the
+// clients' retries reach that peer.
 func TestNodeWithoutARelayPeer(t *testing.T) {
 	t.Parallel()
 	o := wakuNode()
@@ -23,17 +24,17 @@ func TestNodeWithoutARelayPeer(t *testing.T) {
 	server, light := start(t, o, Options{}), start(t, lightNode(), Options{})
 	light.connect(server)
 	long := "/myapp/1/" + strings.Repeat("x", 1000) + "/proto"
-	streams := []*reader{server.open(""), light.open("contentTopic=" + url.QueryEscape(long))}
+	streams := []*streamReader{server.openStream(""), light.openStream("contentTopic=" + url.QueryEscape(long))}
 	requests := []struct {
 		via        *api
 		path, body string
-		alone      int
+		alone      int // the status while the server has no relay peer
 	}{
-		{server, relayPath(shard0), text("hi", long, 1), 200},
-		{server, "/relay/v1/auto/messages", text("hi", long, 2), 200},
-		{server, MessagesPath, `{"message":` + text("hi", long, 3) + `}`, 412},
-		{light, "/lightpush/v3/message", `{"message":` + text("hi", long, 4) + `}`, 505},
-		{light, "/lightpush/v1/message", `{"message":` + text("hi", long, 5) + `}`, 503},
+		{server, relayPath(shard0), msgJSON("hi", long, 1), 200},
+		{server, "/relay/v1/auto/messages", msgJSON("hi", long, 2), 200},
+		{server, MessagesPath, `{"message":` + msgJSON("hi", long, 3) + `}`, 412},
+		{light, "/lightpush/v3/message", `{"message":` + msgJSON("hi", long, 4) + `}`, 505},
+		{light, "/lightpush/v1/message", `{"message":` + msgJSON("hi", long, 5) + `}`, 503},
 	}
 	for i, r := range requests {
 		r.via.do("POST", r.path, r.body).has(r.alone)
@@ -45,13 +46,13 @@ func TestNodeWithoutARelayPeer(t *testing.T) {
 	server.awaitStored(len(requests))
 
 	peer := start(t, wakuNode(), Options{})
-	atPeer := peer.open("")
+	atPeer := peer.openStream("")
 	peer.connect(server, shard0)
 	for _, r := range requests {
 		r.via.do("POST", r.path, r.body).has(200)
 	}
 	atPeer.skip(len(requests))
-	server.do("POST", relayPath(shard0), text("last", long, 9)).is(200, "OK")
+	server.do("POST", relayPath(shard0), msgJSON("last", long, 9)).is(200, "OK")
 	for _, stream := range streams {
 		stream.next().has(200, `"timestamp":9,`)
 	}
@@ -75,7 +76,7 @@ func TestServicesWithoutRelay(t *testing.T) {
 	server.get("/metrics").has(200, `msgpath_store_requests_total{status="200"} 1`, "msgpath_archive_", "msgpath_filter_subscribers 1")
 }
 
-// A light client never redials a peer of POST /admin/v1/peers, so here only a request can.
+// A light client does not redial a peer that POST /admin/v1/peers added, so each request here has to dial the server.
 func TestRequestDialsItsServer(t *testing.T) {
 	t.Parallel()
 	o := wakuNode()
@@ -87,7 +88,7 @@ func TestRequestDialsItsServer(t *testing.T) {
 		code               int
 	}{
 		{"GET", StorePath, "", 200},
-		{"POST", "/lightpush/v3/message", `{"message":` + text("hi", onShard0, 0) + `}`, 505},
+		{"POST", "/lightpush/v3/message", `{"message":` + msgJSON("hi", onShard0, 0) + `}`, 505},
 		{"GET", "/filter/v2/subscriptions/1", "", 404},
 		{"POST", "/filter/v2/subscriptions", `{"requestId":"1","contentFilters":["` + onShard0 + `"]}`, 200},
 	} {

@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/fieldtest"
 )
 
-// What an answer has can be published again. nwaku's clients have a strict schema, so omit a field here
-// that nwaku's JSON lacks.
+// A client must be able to publish a message from a response again without losing a field. nwaku's clients have a
+// strict schema, so if nwaku's JSON lacks a new field, leave that field out of this test.
 func TestJSONCarriesEveryField(t *testing.T) {
 	s := new(Server)
 	for _, f := range fieldtest.All(t) {

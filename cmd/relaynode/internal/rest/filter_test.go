@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	filterPath = "/filter/v2/subscriptions"
-	subscribe  = `{"requestId":"1","contentFilters":["/chat/1/room/proto"],"pubsubTopic":"/waku/2/rs/3/0"}`
-	agreed     = `{"requestId":"1","statusDesc":"OK"}`
+	filterPath    = "/filter/v2/subscriptions"
+	subscribeBody = `{"requestId":"1","contentFilters":["/chat/1/room/proto"],"pubsubTopic":"/waku/2/rs/3/0"}`
+	okBody        = `{"requestId":"1","statusDesc":"OK"}`
 )
 
-// twoServers returns two service nodes with a mesh.
+// twoServers returns two service nodes that are mesh peers on shard0.
 func twoServers(t *testing.T) (a, b *api) {
 	a, b = start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
 	a.connect(b, shard0)
@@ -33,41 +33,41 @@ func TestFilter(t *testing.T) {
 	server, sender := twoServers(t)
 	light := start(t, lightNode(), Options{})
 	poll := "/filter/v2/messages/%2Fchat%2F1%2Froom%2Fproto"
-	light.do("POST", filterPath, subscribe).has(503, `"requestId":"1"`, "no connected peer")
+	light.do("POST", filterPath, subscribeBody).has(503, `"requestId":"1"`, "no connected peer")
 	light.get(poll).has(400, "Not subscribed")
 	light.get(relayPath(shard0)).has(404, "--no-relay")
 
 	light.connect(server)
 	light.get(filterPath+"/7").has(404, `"requestId":"7"`, "peer has no subscriptions")
-	light.do("POST", filterPath, subscribe).is(200, agreed)
-	light.do("PUT", filterPath, `{"requestId":"1","contentFilters":["`+onShard0+`"]}`).is(200, agreed)
-	light.get(filterPath+"/1").is(200, agreed)
+	light.do("POST", filterPath, subscribeBody).is(200, okBody)
+	light.do("PUT", filterPath, `{"requestId":"1","contentFilters":["`+onShard0+`"]}`).is(200, okBody)
+	light.get(filterPath+"/1").is(200, okBody)
 	server.get("/admin/v1/filter/subscriptions").is(200, `[{"peerId":"`+light.node.ID().String()+`","filterCriteria":[
 		{"pubsubTopic":"/waku/2/rs/3/0","contentTopic":"/chat/1/room/proto"},{"pubsubTopic":"/waku/2/rs/3/0","contentTopic":"/myapp/1/room/proto"}]}]`)
 
-	stream := light.open("contentTopic=" + onShard0)
+	stream := light.openStream("contentTopic=" + onShard0)
 	sender.do("POST", relayPath(shard0), strings.TrimSuffix(hello, "}")+`,"proof":"AwQ="}`).is(200, "OK")
-	sender.do("POST", relayPath(shard0), text("not subscribed", "t", 0)).is(200, "OK")
-	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	sender.do("POST", relayPath(shard0), msgJSON("not subscribed", "t", 0)).is(200, "OK")
+	sender.do("POST", relayPath(shard0), msgJSON("hi", onShard0, 0)).is(200, "OK")
 	stream.next().has(200, onShard0)
 	light.get("/filter/v2/messages/"+url.PathEscape(onShard0)).has(200, "aGk=")
 	eventually(t, func() bool { held, _ := light.filterCache.stats(); return held == 1 })
 	light.get(poll).is(200, "["+hello+"]")
 	light.get(poll).is(200, "[]")
 
-	// The stream keeps its subscription, whatever the routes remove.
-	light.do("DELETE", filterPath, subscribe).is(200, agreed)
+	// The DELETE routes do not remove the subscription of an open stream.
+	light.do("DELETE", filterPath, subscribeBody).is(200, okBody)
 	light.get(poll).has(400)
-	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).is(200, agreed)
+	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).is(200, okBody)
 	light.get("/filter/v2/messages/" + url.PathEscape(onShard0)).has(400)
-	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	sender.do("POST", relayPath(shard0), msgJSON("hi", onShard0, 0)).is(200, "OK")
 	stream.next().has(200, onShard0)
 	stream.body.Close()
 	eventually(t, func() bool { return server.get("/admin/v1/filter/subscriptions").body == "[]\n" })
 
-	light.do("DELETE", filterPath, subscribe).has(404, "peer has no subscriptions")
-	light.do("POST", filterPath, subscribe).is(200, agreed)
-	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).is(200, agreed)
+	light.do("DELETE", filterPath, subscribeBody).has(404, "peer has no subscriptions")
+	light.do("POST", filterPath, subscribeBody).is(200, okBody)
+	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).is(200, okBody)
 	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).has(404, "peer has no subscriptions")
 
 	for _, body := range []string{`{`, `{"requestId":"1"}`, `{"contentFilters":["t"]}`, `{"requestId":1,"contentFilters":["t"]}`, `{"requestId":"1","contentFilters":["t"],"extra":1}`} {
@@ -78,7 +78,7 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// eventually waits for a state of which there is no event.
+// eventually polls until done returns true. It is for states that no event announces.
 func eventually(t *testing.T, done func() bool) {
 	t.Helper()
 	for tick, ctx := time.Tick(5*time.Millisecond), p2ptest.Deadline(t); !done(); {
@@ -101,13 +101,13 @@ func TestForgottenSubscriptionsAreRestored(t *testing.T) {
 	server, sender := twoServers(t)
 	light, log := loggingLightNode(t, Options{pingInterval: 100 * time.Millisecond})
 	light.connect(server)
-	stream := light.open("contentTopic=" + onShard0)
-	if err := light.node.FilterClient().UnsubscribeAll(p2ptest.Deadline(t), server.node.ID()); err != nil { // behind the back of the API
+	stream := light.openStream("contentTopic=" + onShard0)
+	if err := light.node.FilterClient().UnsubscribeAll(p2ptest.Deadline(t), server.node.ID()); err != nil { // the REST server does not learn of this
 		t.Fatal(err)
 	}
 	stream.next().is(200, `{"gap":{"reason":"the filter server had forgotten the subscriptions"}}`)
 	log.Await(t, "filter subscriptions restored")
-	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	sender.do("POST", relayPath(shard0), msgJSON("hi", onShard0, 0)).is(200, "OK")
 	stream.next().has(200, "aGk=")
 }
 
@@ -117,9 +117,9 @@ func TestSilentServerIsReportedAsGap(t *testing.T) {
 	server := start(t, wakuNode(), Options{})
 	light := start(t, lightNode(), Options{pingInterval: 100 * time.Millisecond})
 	light.connect(server)
-	stream := light.open("contentTopic=" + onShard0)
+	stream := light.openStream("contentTopic=" + onShard0)
 	server.node.Host().SetStreamHandler(filter.SubscribeProtocol, func(network.Stream) {})
-	stream.next().has(200, `{"gap":{"reason":"the filter server did not `) // answer a ping, or renew the subscriptions
+	stream.next().has(200, `{"gap":{"reason":"the filter server did not `) // continues "answer a ping" or "renew the subscriptions"
 }
 
 // A new subscription makes pings succeed again, which must not hide the loss of an earlier one.
@@ -127,11 +127,11 @@ func TestNewSubscriptionDoesNotHideForgottenOnes(t *testing.T) {
 	t.Parallel()
 	server, light := start(t, wakuNode(), Options{}), start(t, lightNode(), Options{})
 	light.connect(server)
-	light.do("POST", filterPath, subscribe).is(200, agreed)
+	light.do("POST", filterPath, subscribeBody).is(200, okBody)
 	if err := light.node.FilterClient().UnsubscribeAll(p2ptest.Deadline(t), server.node.ID()); err != nil {
 		t.Fatal(err)
 	}
-	light.do("POST", filterPath, `{"requestId":"1","contentFilters":["`+onShard0+`"]}`).is(200, agreed)
+	light.do("POST", filterPath, `{"requestId":"1","contentFilters":["`+onShard0+`"]}`).is(200, okBody)
 	light.filters.refresh(p2ptest.Deadline(t), true)
 	server.get("/admin/v1/filter/subscriptions").has(200, "/chat/1/room/proto", onShard0)
 }
@@ -142,8 +142,8 @@ func TestSubscriptionsMoveToAnotherServer(t *testing.T) {
 	second, sender := twoServers(t)
 	light, log := loggingLightNode(t, Options{pingInterval: time.Hour})
 	light.connect(first)
-	light.do("POST", filterPath, subscribe).is(200, agreed)
-	stream := light.open("pubsubTopic=" + shard0 + "&contentTopic=/chat/1/room/proto")
+	light.do("POST", filterPath, subscribeBody).is(200, okBody)
+	stream := light.openStream("pubsubTopic=" + shard0 + "&contentTopic=/chat/1/room/proto")
 	first.stop()
 	stream.next().has(200, `{"gap":{"reason":`)
 	light.connect(second)
@@ -159,7 +159,7 @@ func TestSubscriptionMovesToAServerOfItsShard(t *testing.T) {
 	elsewhere.Waku.Shards = []uint16{1}
 	light, wrong := start(t, lightNode(), Options{pingInterval: 100 * time.Millisecond}), start(t, elsewhere, Options{})
 	light.connect(wrong)
-	stream := light.open("contentTopic=" + onShard0)
+	stream := light.openStream("contentTopic=" + onShard0)
 	stream.first.has(200, `"peers":0`)
 
 	server, sender := twoServers(t)
@@ -167,6 +167,6 @@ func TestSubscriptionMovesToAServerOfItsShard(t *testing.T) {
 	stream.next().has(200, `"gap"`, "did not relay the shard")
 	eventually(t, func() bool { return len(server.node.Filter().Subscriptions()) == 1 })
 	wrong.get("/admin/v1/filter/subscriptions").is(200, `[]`)
-	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	sender.do("POST", relayPath(shard0), msgJSON("hi", onShard0, 0)).is(200, "OK")
 	stream.next().has(200, "aGk=")
 }

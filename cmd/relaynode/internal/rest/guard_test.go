@@ -43,7 +43,7 @@ func TestHosts(t *testing.T) {
 		"192.0.2.7:8645": 200, "node.example:443": 200, "[2001:DB8:0::1]:8645": 200,
 		"": 403, "192.0.2.8:8645": 403, "localhost.other.example": 403, "127.0.0.1.other.example": 403, "sub.node.example": 403,
 	} {
-		// No socket is involved: the address stands for the one at which the request came in.
+		// No socket is involved: the address stands for the local address on which the request arrived.
 		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP("192.0.2.7"), Port: 8645})
 		r, w := httptest.NewRequestWithContext(ctx, "GET", "/version", nil), httptest.NewRecorder()
 		r.Host = host
@@ -117,7 +117,7 @@ func TestUnknownRoutesAndBodies(t *testing.T) {
 	a := start(t, plainNode("chat"), Options{})
 	a.get("/relay/v2/messages").has(404)
 	a.get("/store/v1/messages").has(404)
-	a.do("POST", "/relay/v1/messages//chat", text("hi", "t", 0)).has(404, "%2F")
+	a.do("POST", "/relay/v1/messages//chat", msgJSON("hi", "t", 0)).has(404, "%2F")
 	a.get("/relay/v1/messages/waku/2/rs/3/0").has(404, "%2F")
 	a.get("/").has(400, "/openapi.json")
 	a.do("PUT", "/relay/v1/subscriptions", "[]").has(405)
@@ -131,7 +131,7 @@ func TestUnknownRoutesAndBodies(t *testing.T) {
 	for _, body := range []string{"", "null", "{}", `"chat"`, "[1]", "[null]", `["a"] x`, "[\"\xff\"]"} {
 		a.do("POST", "/relay/v1/subscriptions", body).has(400)
 	}
-	for _, length := range []int64{-1, minBodyLimit + 1} { // chunked, and announced
+	for _, length := range []int64{-1, minBodyLimit + 1} { // a chunked body, and one with a Content-Length
 		r, w := httptest.NewRequest("POST", "http://localhost/relay/v1/subscriptions", strings.NewReader(strings.Repeat(" ", minBodyLimit)+"[]")), httptest.NewRecorder()
 		r.Header.Set("Content-Type", "application/json")
 		r.ContentLength = length

@@ -27,7 +27,7 @@ const (
 	shard0 = "/waku/2/rs/3/0"
 	shard1 = "/waku/2/rs/3/1"
 
-	// Among 8 shards, autosharding puts these on shard 0 and 3.
+	// With 8 shards, autosharding puts these content topics on shards 0 and 3.
 	onShard0 = "/myapp/1/room/proto"
 	onShard3 = "/toychat/2/huilong/proto"
 )
@@ -41,6 +41,7 @@ func lightNode() node.Options {
 	return node.Options{Waku: &node.WakuOptions{Cluster: 3, NoRelay: true}}
 }
 
+// plainNode returns the options of a node that relays topics and is not in Waku mode.
 func plainNode(topics ...string) (o node.Options) {
 	o.Relay.Topics = topics
 	return o
@@ -118,6 +119,7 @@ func (a *api) meshWith(b *api, topics ...string) {
 	}
 }
 
+// An answer is an HTTP response or one line of a stream, with methods that check it.
 type answer struct {
 	t       *testing.T
 	request string
@@ -146,7 +148,7 @@ func (a *api) send(method, path, body string, header ...string) *http.Response {
 	return response
 }
 
-// do makes a request, and holds it and its answer to the OpenAPI document. Headers are "Name: value".
+// do makes a request, and checks it and its answer against openapi.json. Headers are "Name: value".
 func (a *api) do(method, path, body string, header ...string) answer {
 	a.t.Helper()
 	response := a.send(method, path, body, header...)
@@ -169,7 +171,7 @@ func (a *api) get(path string) answer {
 	return a.do("GET", path, "")
 }
 
-// is expects a status and exactly this text or, if it is JSON, this value.
+// is expects the status code and exactly this body. JSON is compared by value.
 func (a answer) is(code int, body string) answer {
 	a.t.Helper()
 	if diff := cmp.Diff(parse(body), parse(a.body)); a.code != code || diff != "" {
@@ -178,7 +180,7 @@ func (a answer) is(code int, body string) answer {
 	return a
 }
 
-// has expects a status and these fragments.
+// has expects the status code and a body that contains all fragments.
 func (a answer) has(code int, fragments ...string) answer {
 	a.t.Helper()
 	for _, f := range append(fragments, "") {
@@ -189,15 +191,15 @@ func (a answer) has(code int, fragments ...string) answer {
 	return a
 }
 
-// all returns the first group of each match in the body.
-func (a answer) all(pattern string) (found []string) {
+// findAll returns the first submatch of each match of pattern in the body.
+func (a answer) findAll(pattern string) (found []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(a.body, -1) {
 		found = append(found, m[1])
 	}
 	return found
 }
 
-// parse returns the value of JSON with exact numbers, and other text as it is.
+// parse decodes text as JSON, keeping numbers exact. If text is not JSON, parse returns it unchanged.
 func parse(text string) (v any) {
 	d := json.NewDecoder(strings.NewReader(text))
 	if d.UseNumber(); d.Decode(&v) != nil {
@@ -208,30 +210,30 @@ func parse(text string) (v any) {
 
 func relayPath(topic string) string { return "/relay/v1/messages/" + url.PathEscape(topic) }
 
-// text returns a message of a request, with a timestamp if it is not 0.
-func text(payload, contentTopic string, timestamp int64) string {
+// msgJSON returns a message for the body of a request. If timestamp is 0, the server sets the timestamp.
+func msgJSON(payload, contentTopic string, timestamp int64) string {
 	return fmt.Sprintf(`{"payload":%q,"contentTopic":%q,"timestamp":%d}`, base64.StdEncoding.EncodeToString([]byte(payload)), contentTopic, timestamp)
 }
 
-// reader reads a stream.
-type reader struct {
+// A streamReader reads a stream: the long-lived response to GET /msgpath/v1/messages, with one JSON value per line.
+type streamReader struct {
 	t     *testing.T
 	body  io.Closer
 	lines *bufio.Reader
-	first answer
+	first answer // the line that confirms the subscription
 }
 
-func (a *api) open(query string) *reader {
+func (a *api) openStream(query string) *streamReader {
 	a.t.Helper()
 	response := a.send("GET", "/msgpath/v1/messages?"+query, "")
 	a.t.Cleanup(func() { response.Body.Close() })
-	r := &reader{t: a.t, body: response.Body, lines: bufio.NewReader(response.Body)}
+	r := &streamReader{t: a.t, body: response.Body, lines: bufio.NewReader(response.Body)}
 	r.first = r.next().has(200, `"subscribed"`)
 	return r
 }
 
 // next returns the next line that is no heartbeat.
-func (r *reader) next() answer {
+func (r *streamReader) next() answer {
 	r.t.Helper()
 	for {
 		line, err := r.lines.ReadString('\n')
@@ -248,8 +250,8 @@ func (r *reader) next() answer {
 	}
 }
 
-// skip waits for n messages. The caches have a message before the streams do.
-func (r *reader) skip(n int) {
+// skip reads n messages. A message reaches the caches before the streams, so a poll after skip finds it.
+func (r *streamReader) skip(n int) {
 	r.t.Helper()
 	for range n {
 		r.next().has(200, `"messageHash"`)

@@ -29,7 +29,7 @@ http {
 	}
 }`
 
-// behindNginx makes further requests to a go through an nginx of the test's own.
+// behindNginx starts nginx, and sends the test's further requests to this API through it.
 func (a *api) behindNginx() {
 	t := a.t
 	found, _ := exec.LookPath("nginx")
@@ -64,7 +64,7 @@ func TestStreamThroughNginx(t *testing.T) {
 	t.Parallel()
 	a := start(t, wakuNode(), Options{})
 	a.behindNginx()
-	stream := a.open("")
+	stream := a.openStream("")
 	if server := a.do("POST", relayPath(shard0), hello).is(200, "OK").header.Get("Server"); server == "" {
 		t.Error("nginx has not answered")
 	}

@@ -67,7 +67,8 @@ func TestOpenAPIHasExactlyTheRoutes(t *testing.T) {
 	listen(t, plainNode(), Options{}).get("/openapi.json").has(200, `"openapi": "3.1.0"`)
 }
 
-// conforms returns an error if the document does not allow an answer, or a request that succeeded.
+// conforms returns an error if openapi.json does not allow the answer got on the route pattern. If the status is 200,
+// it also checks the query and the body of the request.
 func conforms(pattern string, query url.Values, body string, got answer) error {
 	method, path, _ := strings.Cut(pattern, " ")
 	o := document().Paths[path][strings.ToLower(method)]
@@ -96,7 +97,7 @@ func conforms(pattern string, query url.Values, body string, got answer) error {
 			return fmt.Errorf("no parameter %s", name)
 		}
 	}
-	if body == "" || strings.Contains(body, ":null") { // tolerated, and not advertised
+	if body == "" || strings.Contains(body, ":null") { // the server accepts null, but openapi.json does not document that
 		return nil
 	}
 	return validate(o.RequestBody.Content["application/json"].Schema, body)

@@ -31,11 +31,11 @@ func TestBusyServer(t *testing.T) {
 			<-entered
 		}
 	}
-	impatient, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	expect := func(path string, code int, text string) {
 		w := httptest.NewRecorder()
-		a.ServeHTTP(w, httptest.NewRequestWithContext(impatient, "GET", "http://localhost"+path, nil))
+		a.ServeHTTP(w, httptest.NewRequestWithContext(canceled, "GET", "http://localhost"+path, nil))
 		answer{t, path, w.Code, w.Header(), w.Body.String()}.has(code, text)
 	}
 	occupy("GET "+StorePath, 8)
@@ -45,7 +45,7 @@ func TestBusyServer(t *testing.T) {
 	expect("/health", 200, "READY")
 }
 
-// A request's time begins with its arrival, however long it waits for a slot.
+// A request's timeout starts when it arrives, however long it waits for one of the slots that limit concurrency.
 func TestRequestTime(t *testing.T) {
 	publishing := []string{
 		"POST /relay/v1/messages/{pubsubTopic}", "POST /relay/v1/auto/messages", "POST " + MessagesPath,
@@ -81,7 +81,7 @@ func TestRequestTime(t *testing.T) {
 	}
 }
 
-// slowBody arrives after a delay.
+// A slowBody is a request body whose first Read waits for delay.
 type slowBody struct {
 	io.Reader
 	delay time.Duration
@@ -93,7 +93,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 	return b.Reader.Read(p)
 }
 
-// The upload of a message does not count against its 5 s, and the wait for a slot still does.
+// The upload of a message does not count against the publish timeout of 5 s, but the wait for a slot does.
 func TestSlowUpload(t *testing.T) {
 	const sent, uploadTime = `{"payload":"aGVsbG8="}`, 6 * time.Second
 	n := start(t, wakuNode(), Options{}).node

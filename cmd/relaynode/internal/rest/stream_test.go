@@ -25,22 +25,22 @@ func TestPublishAndStream(t *testing.T) {
 	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
 	const path, request = "/msgpath/v1/messages", `{"pubsubTopic":"/waku/2/rs/3/0","message":` + hello + `}`
 	a.do("POST", path, request).has(412, "no peer")
-	all := b.open("")
+	all := b.openStream("")
 	all.first.is(200, `{"subscribed":{"pubsubTopics":["/waku/2/rs/3/0"],"peers":0}}`)
 	a.connect(b, shard0)
-	one := b.open("contentTopic=" + onShard0)
+	one := b.openStream("contentTopic=" + onShard0)
 	one.first.has(200, `"peers":1`)
 
 	a.do("POST", path, request).is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0"}`)
 	a.do("POST", path, request).is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0","duplicate":true}`)
 	all.next().is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0","message":`+hello+`}`)
-	a.do("POST", path, `{"message":`+text("hi", onShard0, 0)+`}`).has(200, shard0)
+	a.do("POST", path, `{"message":`+msgJSON("hi", onShard0, 0)+`}`).has(200, shard0)
 	all.next().has(200, onShard0)
 	one.next().has(200, onShard0)
 	b.get(relayPath(shard0)).has(200, "aGVsbG8=", "aGk=")
 
-	a.do("POST", path, `{"message":`+text("hi", "chat", 0)+`}`).has(400, "name the pubsub topic")
-	a.do("POST", path, `{"message":`+text("hi", onShard3, 0)+`}`).has(412, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
+	a.do("POST", path, `{"message":`+msgJSON("hi", "chat", 0)+`}`).has(400, "name the pubsub topic")
+	a.do("POST", path, `{"message":`+msgJSON("hi", onShard3, 0)+`}`).has(412, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
 	b.get(path+"?contentTopic="+onShard3).has(400, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
 	b.get(path+"?contentTopics="+onShard0).has(400, "unknown parameter")
 	b.get(path+"?contentTopic=").has(400, "blank")
@@ -55,7 +55,7 @@ func TestBurstReachesEveryStream(t *testing.T) {
 	const n = 1000
 	a, b := start(t, plainNode("chat"), Options{}), start(t, plainNode("chat"), Options{})
 	a.connect(b, "chat")
-	streams := []*reader{b.open(""), b.open("")}
+	streams := []*streamReader{b.openStream(""), b.openStream("")}
 	for i := range n {
 		if _, err := a.node.Relay().Publish(p2ptest.Deadline(t), "chat", &pb.WakuMessage{ContentTopic: strconv.Itoa(i)}); err != nil {
 			t.Fatal(err)
@@ -75,16 +75,16 @@ func TestBurstReachesEveryStream(t *testing.T) {
 	}
 }
 
-// stalled is a client that takes a line only when the test does.
-type stalled struct {
+// A stalledWriter is a ResponseWriter whose Write blocks until the test receives from lines.
+type stalledWriter struct {
 	httptest.ResponseRecorder
 	ctx   context.Context
 	lines chan string
 }
 
-func (*stalled) SetWriteDeadline(time.Time) error { return nil }
+func (*stalledWriter) SetWriteDeadline(time.Time) error { return nil }
 
-func (s *stalled) Write(line []byte) (int, error) {
+func (s *stalledWriter) Write(line []byte) (int, error) {
 	select {
 	case s.lines <- string(line):
 		return len(line), nil
@@ -100,15 +100,15 @@ func TestSlowReaderIsToldOfEachMissedMessage(t *testing.T) {
 	a.connect(start(t, plainNode("chat"), Options{}), "chat")
 	ctx, cancel := context.WithCancel(p2ptest.Deadline(t))
 	defer cancel()
-	slow := &stalled{ctx: ctx, lines: make(chan string)}
+	slow := &stalledWriter{ctx: ctx, lines: make(chan string)}
 	go func() {
 		defer close(slow.lines)
 		a.ServeHTTP(slow, httptest.NewRequestWithContext(ctx, "GET", "http://localhost/msgpath/v1/messages", nil))
 	}()
 	<-slow.lines
-	fast := a.open("")
+	fast := a.openStream("")
 	for range n {
-		a.do("POST", relayPath("chat"), text("hi", "t", 0)).is(200, "OK")
+		a.do("POST", relayPath("chat"), msgJSON("hi", "t", 0)).is(200, "OK")
 		fast.skip(1)
 	}
 	a.stop()
@@ -132,8 +132,8 @@ func TestStreamReportsWhatTheNodeDrops(t *testing.T) {
 	o.Archive, o.ArchiveWindow = "memory", time.Hour
 	a := start(t, o, Options{})
 	a.connect(start(t, plainNode("chat"), Options{}), "chat")
-	stream := a.open("")
-	a.do("POST", relayPath("chat"), text("too old for the archive", "t", 1)).is(200, "OK")
+	stream := a.openStream("")
+	a.do("POST", relayPath("chat"), msgJSON("too old for the archive", "t", 1)).is(200, "OK")
 	stream.next().has(200, `{"gap":{"missed":1,"reason":"the node dropped`)
 }
 
@@ -143,8 +143,8 @@ func TestUnarchivedMessageIsNoGapInWakuMode(t *testing.T) {
 	o.Archive, o.Waku.ArchiveAnyTime = "memory", false
 	a := start(t, o, Options{})
 	a.connect(start(t, wakuNode(), Options{}), shard0)
-	stream := a.open("")
-	a.do("POST", relayPath(shard0), text("too old for the archive", "t", 1)).is(200, "OK")
+	stream := a.openStream("")
+	a.do("POST", relayPath(shard0), msgJSON("too old for the archive", "t", 1)).is(200, "OK")
 	stream.skip(1)
 	a.stop()
 	stream.next().is(200, `{"end":"the node has stopped"}`)
@@ -158,13 +158,13 @@ func TestStreamsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.open("")
+	a.openStream("")
 	a.get("/msgpath/v1/messages").has(429, "64 streams")
 }
 
 func TestStreamGetsNoFetchedHistory(t *testing.T) {
 	a := start(t, plainNode("news"), Options{})
-	stream := a.open("")
+	stream := a.openStream("")
 	for _, m := range []*pb.WakuMessage{
 		{ContentTopic: "history", Timestamp: new(time.Now().Add(-time.Hour).UnixNano())},
 		{ContentTopic: "repair", Timestamp: new(time.Now().UnixNano())},
@@ -181,10 +181,11 @@ func TestStreamGetsNoFetchedHistory(t *testing.T) {
 	stream.next().has(200, "repair")
 }
 
-// The live messages have their whole queue, and overtake the missed ones that have filled theirs.
+// Messages that the node missed while it was down have a queue of their own. When that queue is full, live messages
+// still have all of theirs, and are delivered first.
 func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
-	const places = 3
-	a := listen(t, plainNode("news"), Options{maxQueueBytes: places * 600})
+	const capacity = 3
+	a := listen(t, plainNode("news"), Options{maxQueueBytes: capacity * 600})
 	f, err := a.feeds.start(nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -204,8 +205,8 @@ func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 			}
 		}
 	}
-	receive("missed", places+2, backfill.Arrival)
-	receive("live", places, message.Arrival{})
+	receive("missed", capacity+2, backfill.Arrival)
+	receive("live", capacity, message.Arrival{})
 
 	var got []string
 	for it, ok, _ := f.next(); ok; it, ok, _ = f.next() {
