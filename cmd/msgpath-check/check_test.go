@@ -30,7 +30,8 @@ func TestCheckCommand(t *testing.T) {
 		Dir:                 "testdata/check",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			env.Vars, env.Cd = append(env.Vars, writeFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
+			env.Vars = append(env.Vars, writeFixture(t, env.WorkDir)...)
+			env.Cd = filepath.Join(env.WorkDir, "repo")
 			if runtime.GOOS == "darwin" { // where the user's cache is below HOME, whatever XDG_CACHE_HOME says
 				env.Setenv("HOME", env.Getenv("XDG_CACHE_HOME"))
 			}
@@ -91,7 +92,8 @@ func hashFiles(ts *testscript.TestScript) map[string]string {
 		if name == ts.Getenv("XDG_CACHE_HOME") {
 			return filepath.SkipDir
 		}
-		if files[name] = "no regular file"; err == nil && entry.Type().IsRegular() {
+		files[name] = "no regular file"
+		if err == nil && entry.Type().IsRegular() {
 			files[name] = fmt.Sprintf("%x", sha256.Sum256([]byte(ts.ReadFile(name))))
 		}
 		return err

@@ -69,7 +69,8 @@ func (m *manualReader) start(command string) {
 	node := exec.CommandContext(m.Context(), "sh", "-c", "exec "+command)
 	node.Dir, node.Env = m.dir, append(os.Environ(), "PEER="+m.peer)
 	out, err := node.StdoutPipe()
-	if node.Stderr = node.Stdout; err == nil {
+	node.Stderr = node.Stdout
+	if err == nil {
 		err = node.Start()
 	}
 	if err != nil {

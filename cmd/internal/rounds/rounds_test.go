@@ -64,10 +64,12 @@ func TestPowerAndFalsePositiveRate(t *testing.T) {
 			m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{deviation}, pairTime: 250 * time.Millisecond}
 			alarms, detections := 0, 0
 			for range trials {
-				if m.slowdown = 0; m.answer(t) != diff.NoChange {
+				m.slowdown = 0
+				if m.answer(t) != diff.NoChange {
 					alarms++
 				}
-				if m.slowdown = 0.05; m.answer(t) == diff.Slower {
+				m.slowdown = 0.05
+				if m.answer(t) == diff.Slower {
 					detections++
 				}
 			}

@@ -62,7 +62,8 @@ func serve(t *testing.T, bin, name string, messages int) string {
 	t.Helper()
 	dir := t.TempDir()
 	run := exec.CommandContext(t.Context(), filepath.Join(bin, name))
-	run.Env, run.Stdin = append(os.Environ(), "MSGPATH_TRACE="+dir), strings.NewReader(strings.Repeat(strings.Repeat("m", 500)+"\n", messages))
+	run.Env = append(os.Environ(), "MSGPATH_TRACE="+dir)
+	run.Stdin = strings.NewReader(strings.Repeat(strings.Repeat("m", 500)+"\n", messages))
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

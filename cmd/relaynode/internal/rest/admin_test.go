@@ -69,7 +69,8 @@ func TestAdmin(t *testing.T) {
 	light.get("/admin/v1/filter/subscriptions").has(400)
 
 	a.do("POST", "/admin/v1/log-level/LOUD", "").has(400)
-	if a.do("POST", "/admin/v1/log-level/TRACE", "").is(200, "OK"); level.Level() != slog.LevelDebug {
+	a.do("POST", "/admin/v1/log-level/TRACE", "").is(200, "OK")
+	if level.Level() != slog.LevelDebug {
 		t.Errorf("level %v after TRACE", level)
 	}
 }

@@ -47,7 +47,8 @@ func TestHosts(t *testing.T) {
 		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP("192.0.2.7"), Port: 8645})
 		r, w := httptest.NewRequestWithContext(ctx, "GET", "/version", nil), httptest.NewRecorder()
 		r.Host = host
-		if s.ServeHTTP(w, r); w.Code != want {
+		s.ServeHTTP(w, r)
+		if w.Code != want {
 			t.Errorf("Host %q: status %d, want %d", host, w.Code, want)
 		}
 	}
@@ -135,7 +136,8 @@ func TestUnknownRoutesAndBodies(t *testing.T) {
 		r, w := httptest.NewRequest("POST", "http://localhost/relay/v1/subscriptions", strings.NewReader(strings.Repeat(" ", minBodyLimit)+"[]")), httptest.NewRecorder()
 		r.Header.Set("Content-Type", "application/json")
 		r.ContentLength = length
-		if a.ServeHTTP(w, r); w.Code != 413 {
+		a.ServeHTTP(w, r)
+		if w.Code != 413 {
 			t.Errorf("a large body of length %d: status %d, want 413", length, w.Code)
 		}
 	}

@@ -58,7 +58,8 @@ type api struct {
 // listen serves the API of a node that does not run yet.
 func listen(t *testing.T, o node.Options, options Options) *api {
 	t.Helper()
-	o.Listen, o.Relay.CheckSharing = []string{"/ip4/127.0.0.1/tcp/0"}, true
+	o.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	o.Relay.CheckSharing = true
 	s, err := New(o, options)
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +138,8 @@ func (a *api) send(method, path, body string, header ...string) *http.Response {
 	r.Header.Set("Content-Type", "application/json")
 	for _, line := range header {
 		name, value, _ := strings.Cut(line, ": ")
-		if r.Header.Set(name, value); name == "Host" {
+		r.Header.Set(name, value)
+		if name == "Host" {
 			r.Host = value
 		}
 	}
@@ -202,7 +204,8 @@ func (a answer) findAll(pattern string) (found []string) {
 // parse decodes text as JSON, keeping numbers exact. If text is not JSON, parse returns it unchanged.
 func parse(text string) (v any) {
 	d := json.NewDecoder(strings.NewReader(text))
-	if d.UseNumber(); d.Decode(&v) != nil {
+	d.UseNumber()
+	if d.Decode(&v) != nil {
 		return text
 	}
 	return v
