@@ -43,7 +43,7 @@ func TestSummary(t *testing.T) {
 	}
 }
 
-func TestEntriesFitTheSettings(t *testing.T) {
+func TestAcceptEntriesMatchTheSettingsFile(t *testing.T) {
 	result := diff.Result{Reviews: []diff.Problem{{Sentence: "a", ID: "review p.F"}, {Sentence: "b", ID: "review p.F"}}}
 	for _, format := range []string{"text", "markdown", "github"} {
 		var out strings.Builder
@@ -58,7 +58,7 @@ func TestEntriesFitTheSettings(t *testing.T) {
 }
 
 // GitHub shows only ten errors per step. A cause with many lines or figures must not crowd out the next cause.
-func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
+func TestEachCauseIsAnnotatedOnceBeforeAnyTwice(t *testing.T) {
 	lines := strings.Fields("go.mod:1 go.mod:2 go.mod:3")
 	value := 2.0
 	failed := func(line int, name string) gate.Result {
@@ -83,7 +83,7 @@ func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
 	}
 }
 
-func TestReviewIsAtItsLine(t *testing.T) {
+func TestReviewIsAnnotatedAtItsLine(t *testing.T) {
 	removed := verdict.AliasCopy{ID: "review p.F", Line: verdict.CodeLine{At: "go.mod:2"}, State: verdict.CopyUnwatched, Reason: "no test ran it"}
 	for strict, level := range map[bool]string{false: "warning", true: "error"} {
 		after := verdict.Record{Aliasing: &verdict.Aliasing{Copies: []verdict.AliasCopy{removed}, Strict: strict}}

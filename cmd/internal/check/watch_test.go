@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-func TestFewerCopiesShowInAllRuns(t *testing.T) {
+func TestFewerCopiesMustShowInAllRuns(t *testing.T) {
 	t.Setenv("GOWORK", "off")
 	t.Setenv("GOFLAGS", "")
 	c := changetest.Of(t, `-- codec/frame.go --

@@ -81,7 +81,7 @@ func TestPowerAndFalsePositiveRate(t *testing.T) {
 	})
 }
 
-func TestNoisySeriesGetsTheTimeThatOthersLeave(t *testing.T) {
+func TestNoisySeriesGetsTheRemainingTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0.04, 5}, pairTime: time.Second}
 		started := time.Now()

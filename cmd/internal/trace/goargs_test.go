@@ -32,7 +32,7 @@ func TestPrintsJSON(t *testing.T) {
 }
 
 // A dry run would empty the profile that the real command is writing.
-func TestNoDryRunBesideAnOutputFile(t *testing.T) {
+func TestNoDryRunIfTheCommandWritesAProfile(t *testing.T) {
 	for _, tt := range []struct {
 		args, flags string
 		want        bool
@@ -49,7 +49,7 @@ func TestNoDryRunBesideAnOutputFile(t *testing.T) {
 	}
 }
 
-func TestReleasesOfDistributions(t *testing.T) {
+func TestIsTooOldParsesVendorReleases(t *testing.T) {
 	for release, want := range map[string]bool{
 		"go1.25.3 X:nodwarf5": false, "go1.26.2 (Red Hat 1.26.2-1.el9)": false, "go1.26.0-X:nodwarf5": false, "devel go1.28-0123abc Mon": false,
 		"go1.23.9": true, "go1.22.1 X:boringcrypto": true,

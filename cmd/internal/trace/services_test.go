@@ -98,7 +98,7 @@ func TestIdleServiceFailsTheGate(t *testing.T) {
 	}
 }
 
-func TestRenamedEventFails(t *testing.T) {
+func TestRenamedEventFunctionIsUnusable(t *testing.T) {
 	bin := buildServices(t, map[string]string{"orders": service, "bills": service})
 	orders, bills := serve(t, bin, "orders", 100), serve(t, bin, "bills", 100)
 	bin = buildServices(t, map[string]string{"bills": strings.ReplaceAll(service, "decode(", "parse(")})

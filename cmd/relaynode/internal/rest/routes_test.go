@@ -46,7 +46,7 @@ func TestBusyServer(t *testing.T) {
 }
 
 // A request's timeout starts when it arrives, however long it waits for one of the slots that limit concurrency.
-func TestRequestTime(t *testing.T) {
+func TestRequestTimeoutStartsAtArrival(t *testing.T) {
 	publishing := []string{
 		"POST /relay/v1/messages/{pubsubTopic}", "POST /relay/v1/auto/messages", "POST " + MessagesPath,
 		"POST /lightpush/v3/message", "POST /lightpush/v1/message",
