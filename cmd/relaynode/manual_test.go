@@ -56,11 +56,10 @@ func followManual(t *testing.T, name, heading string) {
 	}
 }
 
-// A manualReader runs commands as a reader of the manual would.
 type manualReader struct {
 	*testing.T
-	dir, peer string   // peer is the value of $PEER: the last address that a node has logged
-	http      []string // addresses of the REST APIs
+	dir, peer string // peer is the value of $PEER
+	restAddrs []string
 }
 
 // start runs a node, or relaynode dev, and returns when it is ready.
@@ -82,7 +81,7 @@ func (m *manualReader) start(command string) {
 		line := lines.Text()
 		printed.WriteString(line + "\n")
 		if found := printedHTTP.FindStringSubmatch(line); found != nil {
-			m.http = append(m.http, found[1])
+			m.restAddrs = append(m.restAddrs, found[1])
 		}
 		if found := printedPeer.FindStringSubmatch(line); found != nil {
 			m.peer = found[1]
@@ -96,14 +95,14 @@ func (m *manualReader) start(command string) {
 
 // await repeats each command until it succeeds, and the last until it prints want.
 func (m *manualReader) await(commands, want string) {
-	if len(m.http) != 2 {
-		m.Fatalf("REST APIs at %q, want two", m.http)
+	if len(m.restAddrs) != 2 {
+		m.Fatalf("REST APIs at %q, want two", m.restAddrs)
 	}
-	lines := strings.Split(strings.TrimSpace(strings.NewReplacer("127.0.0.1:8645", m.http[0], "127.0.0.1:8646", m.http[1]).Replace(commands)), "\n")
+	lines := strings.Split(strings.TrimSpace(strings.NewReplacer("127.0.0.1:8645", m.restAddrs[0], "127.0.0.1:8646", m.restAddrs[1]).Replace(commands)), "\n")
 	retry, deadline := time.Tick(100*time.Millisecond), time.After(time.Minute)
 	for len(lines) > 0 {
 		command := exec.CommandContext(m.Context(), "sh", "-c", lines[0])
-		command.Dir, command.Env = m.dir, append(os.Environ(), "RELAYNODE_HTTP="+m.http[0])
+		command.Dir, command.Env = m.dir, append(os.Environ(), "RELAYNODE_HTTP="+m.restAddrs[0])
 		out, err := command.CombinedOutput()
 		if err == nil && (len(lines) > 1 || strings.Contains(string(out), want)) {
 			lines = lines[1:]

@@ -46,7 +46,7 @@ func publish(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(errors.Join(err, stopSource(), stopSink()))
 }
 
-// startEndpoint starts a source or sink node, connects it to the node at address, and waits for a mesh on topic.
+// startEndpoint runs a source or sink node that is connected to the node at address.
 func startEndpoint(ctx context.Context, address, topic string, stages ...relay.Stage) (n *node.Node, stop func() error, err error) {
 	to, err := peer.AddrInfoFromString(address)
 	if err != nil {

@@ -62,7 +62,7 @@ func onlyBenchmark(r verdict.Record, benchmark string) verdict.Record {
 	return r.Only(func(s verdict.Series, _ int) bool { return s.Path == benchmark })
 }
 
-// compare returns the result of diff.Compare, and its text with each run of white space replaced by one space.
+// compare returns the result of diff.Compare, and its text as one line.
 func compare(t *testing.T, before, after verdict.Record, o diff.Options) (diff.Result, string) {
 	var text strings.Builder
 	result := diff.Compare(before, after, o)

@@ -11,8 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// TestHandWritten moves a codec or a hash into and out of hand-written methods. The words in the table select the work
-// of the benchmark in testdata/shapes/handwritten.
+// TestHandWritten moves a codec or a hash into and out of hand-written methods. See testdata/shapes/handwritten.
 func TestHandWritten(t *testing.T) {
 	testutil.Slow(t)
 	program := buildBenchmark(t, "shapes", "./handwritten")

@@ -32,7 +32,7 @@ func main() {
 }
 `
 
-// buildServices builds a traced command for each name and source in sources, and returns the directory of the binaries.
+// buildServices builds sources, a map by command name, and returns the directory of the binaries.
 func buildServices(t *testing.T, sources map[string]string) string {
 	t.Helper()
 	t.Setenv("GOWORK", "off")

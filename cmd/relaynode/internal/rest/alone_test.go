@@ -28,7 +28,7 @@ func TestNodeWithoutARelayPeer(t *testing.T) {
 	requests := []struct {
 		via        *api
 		path, body string
-		alone      int // the status while the server has no relay peer
+		alone      int // status without a relay peer
 	}{
 		{server, relayPath(shard0), msgJSON("hi", long, 1), 200},
 		{server, "/relay/v1/auto/messages", msgJSON("hi", long, 2), 200},

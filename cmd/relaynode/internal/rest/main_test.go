@@ -120,7 +120,7 @@ func (a *api) meshWith(b *api, topics ...string) {
 	}
 }
 
-// An answer is an HTTP response or one line of a stream, with methods that check it.
+// An answer is an HTTP response or one line of a stream.
 type answer struct {
 	t       *testing.T
 	request string
@@ -218,7 +218,7 @@ func msgJSON(payload, contentTopic string, timestamp int64) string {
 	return fmt.Sprintf(`{"payload":%q,"contentTopic":%q,"timestamp":%d}`, base64.StdEncoding.EncodeToString([]byte(payload)), contentTopic, timestamp)
 }
 
-// A streamReader reads a stream: the long-lived response to GET /msgpath/v1/messages, with one JSON value per line.
+// A streamReader reads the long-lived response to GET /msgpath/v1/messages.
 type streamReader struct {
 	t     *testing.T
 	body  io.Closer

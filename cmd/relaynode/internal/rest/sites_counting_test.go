@@ -18,8 +18,8 @@ import (
 )
 
 // TestDeclaredSites compares the committed list with the sites that exist when
-// the program runs. A package with counter sites must be imported above. The test is here because
-// package rest has sites too, and only code below cmd/relaynode can import it.
+// the program runs. A package with counter sites must be imported above. Only tests below
+// cmd/relaynode can import package rest.
 func TestDeclaredSites(t *testing.T) {
 	const sitesFile = "../../../../test/lint/sites.txt"
 	listed, err := sitelist.Read(sitesFile)
