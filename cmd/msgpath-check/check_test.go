@@ -32,7 +32,7 @@ func TestCheckCommand(t *testing.T) {
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, writeFixture(t, env.WorkDir)...)
 			env.Cd = filepath.Join(env.WorkDir, "repo")
-			if runtime.GOOS == "darwin" { // where the user's cache is below HOME, whatever XDG_CACHE_HOME says
+			if runtime.GOOS == "darwin" { // macOS keeps the user's cache below HOME, and ignores XDG_CACHE_HOME
 				env.Setenv("HOME", env.Getenv("XDG_CACHE_HOME"))
 			}
 			return nil

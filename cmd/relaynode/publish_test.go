@@ -73,7 +73,7 @@ func startEndpoint(ctx context.Context, address, topic string, stages ...relay.S
 	return n, stop, nil
 }
 
-// transfer publishes n messages once the way to the sink is complete, and waits
+// transfer publishes n messages once a probe has reached the sink, and waits
 // until they have arrived. For each message at the sink, arrived reports whether it is ephemeral.
 func transfer(ctx context.Context, source *node.Node, topic string, n int, arrived <-chan bool) error {
 	if err := probe(ctx, source, topic, arrived); err != nil {
@@ -98,7 +98,7 @@ func transfer(ctx context.Context, source *node.Node, topic string, n int, arriv
 }
 
 // probe publishes ephemeral messages, which no archive keeps, until one has
-// arrived: then every node on the way has grafted the next.
+// arrived: then every node on the way has the next in its mesh.
 func probe(ctx context.Context, source *node.Node, topic string, arrived <-chan bool) error {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()

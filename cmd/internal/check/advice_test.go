@@ -12,14 +12,14 @@ func TestAdviceToDeclareTheSize(t *testing.T) {
 		m.traces[0].Runs[0].SizeFrom = verdict.SizeDeclared
 		return m
 	}
-	halves := func() measurement { return traceOf(codec, tracedRow{name: "Handle", copies: 16, bytes: 2100}) }
+	halfChunks := func() measurement { return traceOf(codec, tracedRow{name: "Handle", copies: 16, bytes: 2100}) }
 	for name, tt := range map[string]struct {
 		before, after measurement
 		advises       bool
 	}{
-		"more copies":        {copying(8), halves(), true},
+		"more copies":        {copying(8), halfChunks(), true},
 		"of more bytes":      {copying(8), copying(16), false},
-		"of a declared size": {declared(copying(8)), declared(halves()), false},
+		"of a declared size": {declared(copying(8)), declared(halfChunks()), false},
 		"fewer copies":       {copying(16), copying(8), false},
 		"another event":      {encoding(), encoding("json.Marshal"), false},
 	} {

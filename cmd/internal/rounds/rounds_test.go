@@ -27,7 +27,8 @@ func (m machine) pair(_, series int) (before, after float64, err error) {
 	return 1, (1 + m.slowdown) * math.Exp(m.deviation[series]*m.random.NormFloat64()), nil
 }
 
-// run lets Choose run its pilot, and then runs the planned rounds. It returns the {before, after} times of each series.
+// run lets Choose measure the noise in its pilot rounds, and then runs the planned rounds. It returns the
+// {before, after} times of each series.
 func (m machine) run(t *testing.T) [][][2]float64 {
 	t.Helper()
 	plan, err := Choose(len(m.deviation), len(m.deviation), m.pair)
@@ -121,8 +122,8 @@ func TestFixedRoundsHaveNoTimeLimit(t *testing.T) {
 
 func TestRoundsGrowWithSeriesThatShareTheFalsePositiveRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// The log ratios alternate between +0.1 and -0.1. With 1.3 times their standard deviation of 0.105,
-		// the effect is 0.356, and ((z + 1.645) / 0.356)² + z²/2 is 143.9 for z = 2.576 and 189.3 for z = 3.189.
+		// The log ratios are ±0.1, with a deviation of 0.1054. sampleSize has the effect ln(1.05)/(1.3×0.1054) = 0.356,
+		// and ((z + 1.645) / 0.356)² + z²/2 is 143.9 for z = 2.576 (1 series) and 189.3 for z = 3.189 (7 series).
 		for compared, want := range map[int]int{1: 144, 7: 190} {
 			plan, err := Choose(1, compared, func(round, _ int) (float64, float64, error) {
 				return 1, math.Exp(0.2*float64(round%2) - 0.1), nil

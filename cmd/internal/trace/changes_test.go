@@ -19,8 +19,8 @@ import (
 )
 
 // buildVersion builds one version of testdata/changes, whose files mark lines with - and + like a diff. It keeps the
-// lines that begin with mark, and drops those with otherMark. It deletes the built source, and returns the test binary
-// and the lines of each file.
+// lines that begin with mark, and drops those with otherMark. It returns the test binary and the lines of each file,
+// and deletes the source files.
 func buildVersion(t *testing.T, mark, otherMark string) (program string, files map[string][]string) {
 	dir, files := t.TempDir(), make(map[string][]string)
 	changes := os.DirFS("testdata/changes")
@@ -223,12 +223,12 @@ func TestChanges(t *testing.T) {
 	})
 
 	t.Run("a codec that is only imported concerns a verdict without events", func(t *testing.T) {
-		for benchmark, isSilent := range map[string]bool{"Stages": false, "Small": true} {
+		for benchmark, noEvents := range map[string]bool{"Stages": false, "Small": true} {
 			alone := traceBenchmarks(t, oldProgram, "BENCH="+benchmark+"$")
-			if _, text := compare(t, alone, alone, strict); strings.Contains(text, "quickjson") != isSilent {
+			if _, text := compare(t, alone, alone, strict); strings.Contains(text, "quickjson") != noEvents {
 				t.Errorf("%s: %s", benchmark, text)
 			}
-			if text := ledgerText(t, alone); !strings.Contains(text, "quickjson looks like a codec") || strings.Contains(text, "lower min-bytes") != isSilent {
+			if text := ledgerText(t, alone); !strings.Contains(text, "quickjson looks like a codec") || strings.Contains(text, "lower min-bytes") != noEvents {
 				t.Errorf("%s: %s", benchmark, text)
 			}
 		}

@@ -31,7 +31,7 @@ func TestPrintsJSON(t *testing.T) {
 	}
 }
 
-// A dry run would empty the profile that the real command is writing.
+// The progress display runs the command again with -n, which would empty the profile that the real one is writing.
 func TestNoDryRunIfTheCommandWritesAProfile(t *testing.T) {
 	for _, tt := range []struct {
 		args, flags string

@@ -19,8 +19,8 @@ func (s *screen) Show(status string) { s.WriteString(status) }
 func (s *screen) IsTerminal() bool   { return s.isTerminal }
 
 func TestProgress(t *testing.T) {
-	// commands is the output of a dry run. It lists b002, although b002 has been compiled by then. The command for b003
-	// has the flags of Go 1.28.
+	// commands is the output of a dry run. It lists package b002, which is already compiled at the first report. The
+	// command for b003 has the flags of Go 1.28.
 	const commands = `mkdir -p $WORK/b002/
 /bin/msgpath trace-toolexec /go/compile -o $WORK/b002/_pkg_.a -p bufio
 /bin/msgpath trace-toolexec /go/compile -o $WORK/export/b003.a -linkobj $WORK/b003/_go_.o -p net

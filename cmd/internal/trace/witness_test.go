@@ -137,7 +137,7 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 	inEncode := func(c verdict.Chain) bool {
 		return slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.HasPrefix(frame, "proto.MarshalOptions.marshal ") })
 	}
-	own := 0.0
+	tracedCopies := 0.0
 	for _, site := range verdict.CallSites([]verdict.Record{traced}, verdict.Messages) {
 		payloads := site.Bytes[0] / totalMessages / size[0]
 		if site.Event != "copy" || byHarness(site.Chains[0][0]) || payloads < 0.05 {
@@ -154,11 +154,11 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 		case site.Codec == "sqlite": // SQLite copies pages, whose size does not depend on the payload
 		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache
 		default:
-			own += payloads
+			tracedCopies += payloads
 		}
 	}
-	if want := lock.Values(series, "copies/msg", verdict.Where{})[0]; math.Abs(own-want) > 0.05 {
-		t.Errorf("msgpath.lock says that the payload is copied %v times, and the trace %.2f times", want, own)
+	if want := lock.Values(series, "copies/msg", verdict.Where{})[0]; math.Abs(tracedCopies-want) > 0.05 {
+		t.Errorf("msgpath.lock says that the payload is copied %v times, and the trace %.2f times", want, tracedCopies)
 	}
 }
 
@@ -172,8 +172,8 @@ func byHarness(c verdict.Chain) bool {
 	return false
 }
 
-// hasCounterFor reports whether one of the counters at lines, a list of file:line separated by spaces, counts the call
-// in frame. The counter may stand up to three lines after the call.
+// hasCounterFor reports whether a counter stands at the call in frame, or up to three lines after it. lines has the
+// file:line of the counters, separated by spaces.
 func hasCounterFor(lines, frame string) bool {
 	_, called, _ := strings.Cut(frame, " ")
 	file, number, _ := strings.Cut(called, ".go:")

@@ -26,9 +26,9 @@ func TestNodeWithoutARelayPeer(t *testing.T) {
 	long := "/myapp/1/" + strings.Repeat("x", 1000) + "/proto"
 	streams := []*streamReader{server.openStream(""), light.openStream("contentTopic=" + url.QueryEscape(long))}
 	requests := []struct {
-		via        *api
-		path, body string
-		alone      int // status without a relay peer
+		via               *api
+		path, body        string
+		statusWithoutPeer int
 	}{
 		{server, relayPath(shard0), msgJSON("hi", long, 1), 200},
 		{server, "/relay/v1/auto/messages", msgJSON("hi", long, 2), 200},
@@ -37,8 +37,8 @@ func TestNodeWithoutARelayPeer(t *testing.T) {
 		{light, "/lightpush/v1/message", `{"message":` + msgJSON("hi", long, 5) + `}`, 503},
 	}
 	for i, r := range requests {
-		r.via.do("POST", r.path, r.body).has(r.alone)
-		r.via.do("POST", r.path, r.body).has(r.alone)
+		r.via.do("POST", r.path, r.body).has(r.statusWithoutPeer)
+		r.via.do("POST", r.path, r.body).has(r.statusWithoutPeer)
 		for _, stream := range streams {
 			stream.next().has(200, fmt.Sprintf(`"timestamp":%d,`, i+1))
 		}

@@ -122,7 +122,7 @@ func TestSilentServerIsReportedAsGap(t *testing.T) {
 	stream.next().has(200, `{"gap":{"reason":"the filter server did not `) // continues "answer a ping" or "renew the subscriptions"
 }
 
-// A new subscription makes pings succeed again, which must not hide the loss of an earlier one.
+// A server answers pings again after any new subscription. That must not hide that it has forgotten an earlier one.
 func TestNewSubscriptionDoesNotHideForgottenOnes(t *testing.T) {
 	t.Parallel()
 	server, light := start(t, wakuNode(), Options{}), start(t, lightNode(), Options{})

@@ -17,9 +17,8 @@ import (
 	_ "github.com/msgpath/msgpath/waku/store"
 )
 
-// TestDeclaredSites compares the committed list with the sites that exist when
-// the program runs. A package with counter sites must be imported above. Only tests below
-// cmd/relaynode can import package rest.
+// TestDeclaredSites compares sites.txt with the counter sites that exist at run time. Every package with such sites
+// must be linked in. The test is here because only code below cmd/relaynode can import package rest.
 func TestDeclaredSites(t *testing.T) {
 	const sitesFile = "../../../../test/lint/sites.txt"
 	listed, err := sitelist.Read(sitesFile)

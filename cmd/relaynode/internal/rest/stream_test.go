@@ -181,8 +181,8 @@ func TestStreamGetsNoFetchedHistory(t *testing.T) {
 	stream.next().has(200, "repair")
 }
 
-// Messages that the node missed while it was down have a queue of their own. When that queue is full, live messages
-// still have all of theirs, and are delivered first.
+// Messages that the node missed while it was down have a queue of their own. When it overflows, no live message is
+// dropped, and the live ones are delivered first.
 func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
 	const capacity = 3
 	a := listen(t, plainNode("news"), Options{maxQueueBytes: capacity * 600})
