@@ -135,7 +135,7 @@ func TestRoundsGrowWithSeriesThatShareTheFalsePositiveRate(t *testing.T) {
 	})
 }
 
-func TestTimesOfZeroGetAllRoundsThatFit(t *testing.T) {
+func TestZeroDurationsGetAllRoundsThatFit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plan, err := Choose(1, 1, func(int, int) (float64, float64, error) {
 			time.Sleep(time.Second)

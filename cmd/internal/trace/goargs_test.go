@@ -68,7 +68,7 @@ func TestBuildDir(t *testing.T) {
 	}
 }
 
-func TestQuote(t *testing.T) {
+func TestQuoteWord(t *testing.T) {
 	for path, want := range map[string]string{`/o'brien/m`: `/o'brien/m`, `/a b/m`: `'/a b/m'`, `/pat o'brien/m`: `"/pat o'brien/m"`, `/a "b" c's`: ""} {
 		if got, err := quoteWord(path); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: got %s, %v", path, got, err)

@@ -34,7 +34,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	}
 }
 
-func TestHosts(t *testing.T) {
+func TestHostHeaderIsChecked(t *testing.T) {
 	t.Parallel()
 	s := listen(t, plainNode(), Options{Hosts: []string{"Node.example", "[2001:db8::1]"}})
 	for host, want := range map[string]int{
