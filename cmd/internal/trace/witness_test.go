@@ -127,8 +127,8 @@ var streamWrappers = []string{
 }
 
 // checkPayloadCopies compares the lock's copies per message with the payload copies that the trace found in calls from
-// the node's functions, and logs each call site that copies payloads. It leaves out the copy into the wire message,
-// which the lock counts as an encode, and the other expected copies that the switch lists.
+// the node's functions, and logs call sites that copy payloads. The comparison leaves out the copy into the wire
+// message, which the lock counts as an encode, and the other expected copies that the switch lists.
 func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series, traced verdict.Record) {
 	size := lock.Values(series, "encoded bytes/msg", verdict.Where{Site: "relay.publish"})
 	if len(size) != 1 || size[0] == 0 {

@@ -78,7 +78,7 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// eventually polls until done returns true.
+// eventually polls until done returns true. Use it where there is no event to wait for.
 func eventually(t *testing.T, done func() bool) {
 	t.Helper()
 	for tick, ctx := time.Tick(5*time.Millisecond), p2ptest.Deadline(t); !done(); {
