@@ -32,7 +32,7 @@ func TestPrintsJSON(t *testing.T) {
 }
 
 // The progress display runs the command again with -n, which would empty the profile that the real one is writing.
-func TestNoDryRunIfTheCommandWritesAProfile(t *testing.T) {
+func TestNoDryRunIfItWouldTruncateAFile(t *testing.T) {
 	for _, tt := range []struct {
 		args, flags string
 		want        bool
