@@ -27,7 +27,7 @@ func TestArchiveFile(t *testing.T) {
 	}
 }
 
-// Earlier releases took sqlite://PATH for /PATH. Their archive stays in use.
+// Earlier releases read sqlite://PATH as /PATH. An archive that exists at that path stays in use.
 func TestArchiveAtItsFormerPath(t *testing.T) {
 	absolute := filepath.Join(t.TempDir(), "store.sqlite3")
 	relative := strings.TrimPrefix(absolute, "/")
@@ -40,7 +40,7 @@ func TestArchiveAtItsFormerPath(t *testing.T) {
 		warns      bool
 	}{
 		{"sqlite://" + relative, relative, false},
-		{"sqlite://" + absolute, absolute, false}, // creates it
+		{"sqlite://" + absolute, absolute, false}, // creates the file at the absolute path
 		{"sqlite://" + relative, absolute, true},
 	} {
 		var log strings.Builder

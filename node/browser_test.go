@@ -60,7 +60,7 @@ func TestBrowserConnects(t *testing.T) {
 				t.Errorf("ping: %v", r.Error)
 			}
 
-			// A browser names the page in the handshake, which WebSocket servers refuse by default.
+			// A browser sends an Origin header, and WebSocket servers refuse a foreign one by default.
 			address, err := manet.ToNetAddr(n.AddrInfo().Addrs[0][:2])
 			if err != nil {
 				t.Fatal(err)
@@ -112,7 +112,7 @@ func TestMplexIsTheLastResort(t *testing.T) {
 func TestGossipBurstOverMplex(t *testing.T) {
 	t.Parallel()
 	const messages = 60
-	ctx, got := p2ptest.Deadline(t), make(app, messages)
+	ctx, got := p2ptest.Deadline(t), make(keyChan, messages)
 	n := run(t, Options{
 		Waku: &WakuOptions{Shards: []uint16{0}}, Listen: []string{loopback + "/ws"},
 		Relay: relay.Options{Stages: []relay.Stage{got.stage}, PeerRate: 500},

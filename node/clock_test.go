@@ -32,9 +32,9 @@ func aheadBy(i int, ahead time.Duration) *pb.WakuMessage {
 	return m
 }
 
-// Node 0 has an archive, and refuses all that the publishers send. It is not ready only if its
-// neighbours outvote its clock. All nodes run on the system's clock, so a wrong clock of node 0 is
-// played by all others.
+// Node 0 has an archive, which refuses every published message because of its timestamp. The node becomes unready only
+// if its neighbours outvote its clock. Node 0 runs on the system's clock, so the test simulates a wrong clock there by
+// shifting the time of all other nodes.
 func TestClockInNetworks(t *testing.T) {
 	type links [][2]int
 	star, diamond := links{{1, 0}, {2, 0}, {3, 0}}, links{{1, 0}, {2, 0}, {3, 1}, {3, 2}}
@@ -43,19 +43,19 @@ func TestClockInNetworks(t *testing.T) {
 	for name, c := range map[string]struct {
 		links      links
 		publishers []int
-		ahead      time.Duration // of their timestamps
-		clocks     bool          // of all nodes but 0 are ahead as much
-		mute       bool          // they do not speak clock.Protocol
-		want       string        // in the answer of /readyz; "": ready
+		ahead      time.Duration // how far the publishers' timestamps are ahead
+		skewed     bool          // the clocks of all nodes but 0 are ahead by as much
+		mute       bool          // the nodes do not serve clock.Protocol
+		want       string        // part of the answer of /readyz; "" if node 0 is ready
 	}{
 		"star, all publish":               {links: star, publishers: []int{1, 2, 3}, ahead: -time.Minute, want: "s ahead of"},
 		"mesh, all publish":               {links: mesh, publishers: []int{1, 2, 3}, ahead: time.Minute, want: "s behind"},
-		"mesh, wrong node":                {links: mesh, publishers: []int{3}, ahead: -time.Minute, clocks: true, want: "s ahead of"},
-		"diamond, wrong node":             {links: diamond, publishers: []int{3}, ahead: time.Minute, clocks: true, want: "s behind"},
+		"mesh, wrong node":                {links: mesh, publishers: []int{3}, ahead: -time.Minute, skewed: true, want: "s ahead of"},
+		"diamond, wrong node":             {links: diamond, publishers: []int{3}, ahead: time.Minute, skewed: true, want: "s behind"},
 		"mesh, wrong publisher":           {links: mesh, publishers: []int{3}, ahead: -time.Minute},
 		"diamond, wrong publisher":        {links: diamond, publishers: []int{3}, ahead: -time.Minute},
 		"wide diamond, wrong publisher":   {links: wide, publishers: []int{4}, ahead: time.Minute},
-		"a single peer":                   {links: links{{1, 0}}, publishers: []int{1}, ahead: -time.Minute, clocks: true},
+		"a single peer":                   {links: links{{1, 0}}, publishers: []int{1}, ahead: -time.Minute, skewed: true},
 		"peers that do not tell the time": {links: star, publishers: []int{1, 2, 3}, ahead: -time.Minute, mute: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestClockInNetworks(t *testing.T) {
 							t.Fatal(err)
 						}
 						n.clock.Patience, n.clock.Repeat = 0, 50*time.Millisecond
-						if i != 0 && c.clocks && !slices.Contains(c.publishers, i) { // these tell the time of their messages
+						if i != 0 && c.skewed && !slices.Contains(c.publishers, i) { // publishers report their timestamps
 							n.clock.Now = func() time.Time { return time.Now().Add(c.ahead) }
 						}
 						nodes[i] = runNode(t, n)
@@ -151,7 +151,7 @@ func TestClockRecovers(t *testing.T) {
 				_ = binary.Write(s, binary.BigEndian, stopped.Add(time.Minute).UnixNano())
 				_ = s.Close()
 			})
-			join(t, p, n, shard0)
+			connect(t, p, n, shard0)
 		}
 
 		if _, err := sender.Relay().Publish(ctx, shard0, aheadBy(0, time.Hour)); err != nil {

@@ -13,11 +13,12 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// handOver gives a message to b as a sender does, and returns b's answers to that and to a later question.
-func handOver(t *testing.T, b *running, r archive.Row) (stored, held bool, err error) {
+// resendTo sends r to b over the confirm protocol. stored and err are the results of Resend, and held is the result of
+// a later call of Held.
+func resendTo(t *testing.T, b *running, r archive.Row) (stored, held bool, err error) {
 	t.Helper()
-	a := run(t, withArchive(newShop(t), b))
-	join(t, a, b, shard0)
+	a := run(t, withDelivery(newShop(t), b))
+	connect(t, a, b, shard0)
 	p2ptest.Poll(t, "the peer is known to confirm", func() bool { return a.confirmClient.Reachable(shard0) == nil })
 	env, err := message.Seal(a.options.Relay.Counts, a.relay.Format(), r.Topic, r.Message, siteTest)
 	if err != nil {
@@ -28,33 +29,34 @@ func handOver(t *testing.T, b *running, r archive.Row) (stored, held bool, err e
 	return answers[0], again[0], err
 }
 
-// A relay does not confirm what no consumer can fetch yet. A consumer that has accepted it does.
+// A relay does not confirm a message with a future timestamp, which no consumer can fetch yet. A consumer that has
+// accepted the message does confirm it.
 func TestFutureMessage(t *testing.T) {
 	t.Parallel()
 	r := oldRows(0, 1, shard0)[0]
 	*r.Message.Timestamp = time.Now().Add(time.Hour).UnixNano()
 	r.Key = message.Key{Timestamp: r.Message.GetTimestamp(), Hash: message.Blake3.Sum(shard0, r.Message)}
-	if stored, held, err := handOver(t, run(t, syncing("memory")), r); stored || held || !errors.Is(err, delivery.ErrRefused) {
+	if stored, held, err := resendTo(t, run(t, syncingOptions("memory")), r); stored || held || !errors.Is(err, delivery.ErrRefused) {
 		t.Errorf("the relay answers %v, %v, %v, want a refusal", stored, held, err)
 	}
-	merchant, o := newShop(t), holding([]archive.Row{r}, shard0)
+	merchant, o := newShop(t), withRows([]archive.Row{r}, shard0)
 	o.Delivery = merchant
 	b := run(t, o)
 	merchant.await(t, 1)
-	if stored, held, err := handOver(t, b, r); !stored || !held {
+	if stored, held, err := resendTo(t, b, r); !stored || !held {
 		t.Errorf("the consumer answers %v, %v, %v, want a confirmation", stored, held, err)
 	}
 }
 
-// A consumer that skips history handles what a sender hands over, also if its archive has it already.
+// A consumer that skips history still handles an old message that a sender resends, even if it is already archived.
 func TestResentIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	rows := oldRows(0, 3, shard0)
-	merchant, o := shopWith(t, delivery.Options{History: delivery.SkipHistory}), holding(rows[:2], shard0)
+	merchant, o := shopWith(t, delivery.Options{History: delivery.SkipHistory}), withRows(rows[:2], shard0)
 	o.Delivery = merchant
 	b := run(t, o)
 	for _, r := range rows[1:] {
-		if stored, _, err := handOver(t, b, r); !stored {
+		if stored, _, err := resendTo(t, b, r); !stored {
 			t.Fatal(err)
 		}
 		merchant.await(t, 1)
@@ -63,47 +65,49 @@ func TestResentIsNotSkipped(t *testing.T) {
 	merchant.expectEffects(t, "message 1", "message 2")
 }
 
-// lateDisk is a backend whose messages reach the disk only by Fsync.
-type lateDisk struct {
+// fsyncBackend is a backend with an Fsync method, which fails while broken is set.
+type fsyncBackend struct {
 	archive.Backend
 	broken *atomic.Bool
 }
 
-func (d lateDisk) Fsync(context.Context) error {
+func (d fsyncBackend) Fsync(context.Context) error {
 	if d.broken.Load() {
 		return errors.New("input/output error")
 	}
 	return nil
 }
 
-// The backend is behind a wrapper that has no Fsync of its own.
+// A message is confirmed only if Fsync succeeds, even if the backend is behind a wrapper without that method.
 func TestConfirmNeedsFsync(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
-	o := holding(nil, shard0)
+	o := withRows(nil, shard0)
 	o.Backend = func(context.Context) (archive.Backend, error) {
-		return struct{ archive.Backend }{lateDisk{archive.NewMemory(), &broken}}, nil
+		return struct{ archive.Backend }{fsyncBackend{archive.NewMemory(), &broken}}, nil
 	}
 	b := run(t, o)
 	for i, r := range oldRows(0, 2, shard0) {
 		broken.Store(i == 0)
-		if stored, held, err := handOver(t, b, r); stored == broken.Load() || held != stored {
+		if stored, held, err := resendTo(t, b, r); stored == broken.Load() || held != stored {
 			t.Errorf("with fsync failing %v: got %v, %v, %v", broken.Load(), stored, held, err)
 		}
 	}
 }
 
-// fiveMethods hides every optional method of a backend.
-type fiveMethods interface{ archive.Backend }
+// basicBackend hides every optional method of a backend.
+type basicBackend interface{ archive.Backend }
 
-// A backend that was written without Fsync confirms as before, and the node says so.
+// A node whose backend has no Fsync still confirms messages, and logs that the method is missing.
 func TestBackendWithoutFsync(t *testing.T) {
 	t.Parallel()
-	var log transcript
-	o := holding(nil, shard0)
+	var log logBuffer
+	o := withRows(nil, shard0)
 	o.Logger = log.logger()
-	o.Backend = func(context.Context) (archive.Backend, error) { return struct{ fiveMethods }{archive.NewMemory()}, nil }
-	if stored, held, err := handOver(t, run(t, o), oldRows(0, 1, shard0)[0]); !stored || !held {
+	o.Backend = func(context.Context) (archive.Backend, error) {
+		return struct{ basicBackend }{archive.NewMemory()}, nil
+	}
+	if stored, held, err := resendTo(t, run(t, o), oldRows(0, 1, shard0)[0]); !stored || !held {
 		t.Errorf("got %v, %v, %v, want a confirmation", stored, held, err)
 	}
 	log.await(t, "archive backend has no Fsync")

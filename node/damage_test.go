@@ -14,8 +14,9 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// A message that the disk has damaged is found by a page, by its hash or by a peer, none of whom gets it
-// or fails. The node fetches it again from another peer, and the application does not get it twice.
+// A damaged message is detected when a query, Get or a peer's sync reads it. The reader does not get the message, and
+// the query and the sync still succeed. The node fetches the message again from another peer, and the application does
+// not get it twice.
 func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 	const messages = 20
 	for name, find := range map[string]func(t *testing.T, n *running, h message.Hash) error{
@@ -34,7 +35,7 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 			return nil
 		},
 		"peer": func(t *testing.T, n *running, _ message.Hash) error {
-			c := run(t, syncing("memory"))
+			c := run(t, syncingOptions("memory"))
 			if err := c.Connect(p2ptest.Deadline(t), n.AddrInfo()); err != nil {
 				return err
 			}
@@ -48,14 +49,14 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			// 1. Two nodes have all messages.
 			file, log := filepath.Join(t.TempDir(), "archive.db"), make(p2ptest.Log, 10_000)
-			seen, other := make(app, 10*messages), make(app, 10*messages)
+			seen, other := make(keyChan, 10*messages), make(keyChan, 10*messages)
 			committed := make(chan error, 10*messages)
-			o, peer := syncing("sqlite:"+file), syncing("memory")
+			o, peer := syncingOptions("sqlite:"+file), syncingOptions("memory")
 			o.Logger, o.Relay.Stages, peer.Relay.Stages = slog.New(log), []relay.Stage{seen.stage}, []relay.Stage{other.stage}
-			o.SyncOptions.Range = time.Nanosecond // only a damaged message has the node look at older ones again
+			o.SyncOptions.Range = time.Nanosecond // so only the damage makes the node compare old messages again
 			o.Committed = func(_ int, _ time.Duration, err error) { committed <- err }
 			a, b := run(t, o), run(t, peer)
-			join(t, a, b, shard0)
+			connect(t, a, b, shard0)
 			keys := publish(t, b, shard0, 0, messages)
 			seen.take(t, messages)
 			other.take(t, messages)
@@ -83,7 +84,7 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 			log.Await(t, "archive deleted a message that the disk has damaged")
 
 			// 4. The next session fetches it.
-			for received := 0; received == 0; { // the sync set forgets it after the log says so
+			for received := 0; received == 0; { // the key leaves the sync set only after the log line
 				r, err := a.Syncer().Sync(p2ptest.Deadline(t), b.ID())
 				if err != nil {
 					t.Fatal(err)

@@ -20,11 +20,10 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// newLight returns a light peer that is connected to a node and hands on the keys of
-// what it is pushed.
-func newLight(t *testing.T, to *running) (*filter.Client, app) {
+// newLight returns a light client that is connected to the node to, and the keys of the messages pushed to it.
+func newLight(t *testing.T, to *running) (*filter.Client, keyChan) {
 	t.Helper()
-	got := make(app, 100)
+	got := make(keyChan, 100)
 	return newLightWith(t, to, filter.ClientOptions{Handle: func(_ peer.ID, env *message.Envelope) {
 		if err := got.stage(t.Context(), env); err != nil {
 			t.Error(err)
@@ -68,12 +67,12 @@ func TestFilter(t *testing.T) {
 				oa.Relay.Path, ob.Relay.Path = path, path
 				ob.Archive, ob.Sync, ob.Filter = "memory", true, new(filter.Options)
 				a, b := run(t, oa), run(t, ob)
-				join(t, a, b, shard0, shard1)
+				connect(t, a, b, shard0, shard1)
 				light, got := newLight(t, b)
 				if err := light.Subscribe(p2ptest.Deadline(t), b.ID(), shard0, "/test/1/node/proto"); err != nil {
 					t.Fatal(err)
 				}
-				publish(t, a, shard1, n, 2*n) // to which it did not subscribe
+				publish(t, a, shard1, n, 2*n) // the client has not subscribed to shard1
 				want := publish(t, a, shard0, 0, n)
 				if diff := cmp.Diff(want, got.take(t, n)); diff != "" {
 					t.Errorf("pushed (-want +got):\n%s", diff)
@@ -102,8 +101,8 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// Waku's hash does not cover where a field ends. A light client gets each of the messages that
-// differ only in that, and gets it once.
+// Waku's hash does not cover field boundaries, so messages that differ only in those collide. A light client gets each
+// of them exactly once.
 func TestFilterPushesCollidingMessages(t *testing.T) {
 	type fields struct{ Topic, Payload, ContentTopic, Meta string }
 	colliding := []fields{
@@ -112,7 +111,7 @@ func TestFilterPushesCollidingMessages(t *testing.T) {
 		{"/t", "ab/x", "/y", "z"},
 		{"/ta", "b", "/x/y", "z"},
 
-		{"/t", "", "/r", "/r"}, // another hash, and both have one content topic
+		{"/t", "", "/r", "/r"}, // a second collision, within one content topic
 		{"/t", "/r", "/r", ""},
 	}
 	last := fields{"/t", "last", "/r", ""}

@@ -12,14 +12,13 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// TestSecurity: the preference of the side that dials decides, and what a node
-// leaves out is not spoken.
+// The dialer's order of preference selects the security protocol. A node does not use one that Security omits.
 func TestSecurity(t *testing.T) {
 	const tls, noise = protocol.ID("/tls/1.0.0"), protocol.ID("/noise")
 	for _, tt := range []struct {
-		name            string
-		dialer, listens []string
-		want            protocol.ID // "": they cannot speak
+		name             string
+		dialer, listener []string
+		want             protocol.ID // "" if the connection must fail
 	}{
 		{"by default", nil, nil, tls},
 		{"the dialer prefers noise", []string{SecurityNoise, SecurityTLS}, nil, noise},
@@ -29,7 +28,7 @@ func TestSecurity(t *testing.T) {
 		{"nothing in common", []string{SecurityTLS}, []string{SecurityNoise}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a, b := run(t, Options{Security: tt.dialer}), run(t, Options{Listen: []string{loopback}, Security: tt.listens})
+			a, b := run(t, Options{Security: tt.dialer}), run(t, Options{Listen: []string{loopback}, Security: tt.listener})
 			err := a.Connect(p2ptest.Deadline(t), b.AddrInfo())
 			if tt.want == "" {
 				if err == nil {
@@ -49,7 +48,7 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-// connections tells of a node's connections, of which there must be some.
+// connections returns the state of each of n's connections.
 func connections(n *running) (states []network.ConnectionState) {
 	for _, c := range n.host.Network().Conns() {
 		states = append(states, c.ConnState())
@@ -57,7 +56,7 @@ func connections(n *running) (states []network.ConnectionState) {
 	return states
 }
 
-// TestMuxerWindow reads what libp2p would be configured with.
+// TestMuxerWindow checks the yamux windows in the configuration that HostOptions gives libp2p.
 func TestMuxerWindow(t *testing.T) {
 	for window, want := range map[int]uint32{0: MinMuxerWindow, 1 << 20: 1 << 20, MaxMuxerWindow: MaxMuxerWindow} {
 		var c libp2p.Config

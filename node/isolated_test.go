@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	// intoRest is a time after which an outbox without peers rests, and far from its next probe.
-	intoRest = 5 * time.Second
-	// atOnce allows for two default polls.
-	atOnce = 3 * delivery.DefaultPoll
+	// An outbox whose node has no peers is suspended: it claims messages only once every 10 s, which is called a probe.
+	// After suspendDelay, such an outbox is suspended and its next probe is still far off.
+	suspendDelay = 5 * time.Second
+	// shortTimeout leaves time for two polls at the default interval.
+	shortTimeout = 3 * delivery.DefaultPoll
 
 	unpublishedWarning = "messages are not published"
 )
@@ -29,6 +30,7 @@ func simulateSender(t *testing.T, o delivery.Options, test func(*testing.T, *sen
 	p2ptest.Simulate(t, func(t *testing.T) { test(t, newSender(t, virtualDatabase(t), o)) })
 }
 
+// expectAfter sleeps for wait, and then checks that the counter messages equals want.
 func expectAfter(t *testing.T, wait time.Duration, messages *atomic.Int64, want int64) {
 	t.Helper()
 	time.Sleep(wait)
@@ -98,19 +100,19 @@ func TestOutboxWithoutPeersRests(t *testing.T) {
 			simulateSender(t, delivery.Options{Poll: poll}, func(t *testing.T, s *sender) {
 				s.enqueue(t, shard0, 200)
 				n := run(t, s.options())
-				time.Sleep(intoRest)
+				time.Sleep(suspendDelay)
 				if got, want := s.triesIn(20*time.Second), int64(2*delivery.DefaultBatch); got != want {
 					t.Errorf("%d tries in 20 s, want %d, which are two claims", got, want)
 				}
 				peer := newSubscriber(t, options(shard0))
 				peer.connect(t, n)
-				expectAfter(t, atOnce, &peer.received, 200)
+				expectAfter(t, shortTimeout, &peer.received, 200)
 			})
 		})
 	}
 }
 
-// The peer comes before the rest, or just after a try has postponed the only message.
+// The peer connects before the outbox is suspended, or just after an attempt has postponed the only message.
 func TestPostponedMessageDoesNotWaitForALongPoll(t *testing.T) {
 	for _, tries := range []int64{1, 2, 3} {
 		t.Run(fmt.Sprint("after try ", tries), func(t *testing.T) {
@@ -120,7 +122,7 @@ func TestPostponedMessageDoesNotWaitForALongPoll(t *testing.T) {
 				peer := newSubscriber(t, options(shard0))
 				p2ptest.Poll(t, "the try", func() bool { return s.tries.Load() >= tries })
 				peer.connect(t, n)
-				expectAfter(t, publishRetryDelay+atOnce, &peer.received, 1)
+				expectAfter(t, publishRetryDelay+shortTimeout, &peer.received, 1)
 			})
 		})
 	}
@@ -140,7 +142,7 @@ func TestRestingOutboxReportsAndStops(t *testing.T) {
 		}
 		began := time.Now()
 		n.stop(t)
-		if took := time.Since(began); took > atOnce {
+		if took := time.Since(began); took > shortTimeout {
 			t.Errorf("the shutdown took %v", took)
 		}
 	})
@@ -155,11 +157,11 @@ func TestInboxWorksWhileTheOutboxRests(t *testing.T) {
 		})
 		s.enqueue(t, shard0, 1)
 		run(t, s.options())
-		time.Sleep(intoRest)
+		time.Sleep(suspendDelay)
 		if _, err := s.Accept(t.Context(), delivery.Message{Topic: shard1, ContentTopic: "order"}); err != nil {
 			t.Fatal(err)
 		}
-		expectAfter(t, atOnce, &handled, 1)
+		expectAfter(t, shortTimeout, &handled, 1)
 	})
 }
 
@@ -172,7 +174,7 @@ func TestBacklogIsConfirmedAfterARest(t *testing.T) {
 		o.Archive, o.ConfirmPeers = "memory", []string{peer.ID().String()}
 		s.enqueue(t, shard0, 10)
 		n := run(t, o)
-		time.Sleep(intoRest)
+		time.Sleep(suspendDelay)
 		peer.connect(t, n)
 		expectAfter(t, 2*time.Second, &peer.received, 10)
 		if got := s.Stats().Confirmed; got != 10 {
@@ -186,9 +188,9 @@ func TestTopicWithAPeerDoesNotWaitForOneWithout(t *testing.T) {
 		s.enqueue(t, shard0, 10)
 		peer := newSubscriber(t, options(shard1))
 		peer.connect(t, run(t, s.options()))
-		time.Sleep(intoRest)
+		time.Sleep(suspendDelay)
 		s.enqueue(t, shard1, 1)
-		expectAfter(t, atOnce, &peer.received, 1)
+		expectAfter(t, shortTimeout, &peer.received, 1)
 	})
 }
 
@@ -197,7 +199,7 @@ func TestOnlyTheLackOfPeersStartsARest(t *testing.T) {
 	for name, prepare := range map[string]func(*sender, *Options){
 		"AllowNoPeers": func(_ *sender, o *Options) { o.Relay.AllowNoPeers = true },
 		"own Publisher": func(s *sender, _ *Options) {
-			s.own = func(_ context.Context, topic string, _ []byte) error {
+			s.ownPublisher = func(_ context.Context, topic string, _ []byte) error {
 				if topic == shard0 {
 					return nil
 				}
@@ -211,9 +213,9 @@ func TestOnlyTheLackOfPeersStartsARest(t *testing.T) {
 				prepare(s, &o)
 				s.enqueue(t, "not joined", 10)
 				run(t, o)
-				time.Sleep(intoRest)
+				time.Sleep(suspendDelay)
 				s.enqueue(t, shard0, 1)
-				time.Sleep(atOnce)
+				time.Sleep(shortTimeout)
 				if got := s.Stats().Published; got != 1 {
 					t.Errorf("%d messages are published, want 1", got)
 				}
@@ -233,8 +235,8 @@ func TestDivertedTopicWaitsForOneProbe(t *testing.T) {
 					s.enqueue(t, topic, 10)
 				}
 				run(t, o)
-				time.Sleep(intoRest)
-				s.enqueue(t, elsewhere, 16) // more than its share of one claim
+				time.Sleep(suspendDelay)
+				s.enqueue(t, divertedTopic, 16) // more than its share of one claim
 				expectAfter(t, 12*time.Second, &s.diverted, 16)
 			})
 		})
@@ -246,13 +248,13 @@ func TestDivertedTrafficKeepsTheOutboxAtWork(t *testing.T) {
 		s.enqueue(t, shard0, 10)
 		run(t, s.options())
 		for sent := range int64(20) {
-			s.enqueue(t, elsewhere, 1)
-			expectAfter(t, atOnce, &s.diverted, sent+1)
+			s.enqueue(t, divertedTopic, 1)
+			expectAfter(t, shortTimeout, &s.diverted, sent+1)
 		}
 	})
 }
 
-// This is the remedy of docs/delivery.md.
+// docs/delivery.md recommends a second Delivery with another Consumer for topics that are sent past the node.
 func TestDeliveryWithAnotherConsumerDoesNotRest(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 10)
@@ -265,13 +267,14 @@ func TestDeliveryWithAnotherConsumerDoesNotRest(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		time.Sleep(intoRest)
-		second.enqueue(t, elsewhere, 1)
-		expectAfter(t, atOnce, &second.diverted, 1)
+		time.Sleep(suspendDelay)
+		second.enqueue(t, divertedTopic, 1)
+		expectAfter(t, shortTimeout, &second.diverted, 1)
 	})
 }
 
-// The other sender first looks a second after a probe, and so would each time.
+// The other sender first polls a second after a probe. Its interval is a multiple of the probes', so every later poll
+// would also come just after one.
 func TestProbeDoesNotHideMessagesFromAnotherSender(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 1)
@@ -279,9 +282,9 @@ func TestProbeDoesNotHideMessagesFromAnotherSender(t *testing.T) {
 		p2ptest.Poll(t, "a probe", func() bool { return s.tries.Load() == 3 })
 		time.Sleep(time.Second)
 		other := newSender(t, s.db, delivery.Options{Poll: 30 * time.Second})
-		other.own = func(context.Context, string, []byte) error { return nil }
+		other.ownPublisher = func(context.Context, string, []byte) error { return nil }
 		run(t, other.options())
-		expectAfter(t, atOnce, &other.tries, 1)
+		expectAfter(t, shortTimeout, &other.tries, 1)
 	})
 }
 
@@ -300,7 +303,7 @@ func TestRestingSenderLeavesTheBacklogToAHealthyOne(t *testing.T) {
 	alone.enqueue(t, shard0, 1)
 	began := time.Now()
 	run(t, alone.options())
-	alone.log.await(t, unpublishedWarning) // the rest begins with it
+	alone.log.await(t, unpublishedWarning) // logged when the suspension begins
 
 	before := alone.tries.Load()
 	alone.enqueue(t, shard0, 500)
@@ -308,7 +311,8 @@ func TestRestingSenderLeavesTheBacklogToAHealthyOne(t *testing.T) {
 	peer.connect(t, run(t, open(delivery.Options{}).options()))
 	p2ptest.Poll(t, "the backlog", func() bool { return peer.received.Load() == 501 })
 
-	// The clock is real, so a busy machine gets to see probes. One claim may have been under way.
+	// The test runs in real time, so on a busy machine it lasts long enough for probes. One more claim may have been
+	// under way.
 	claims := 1 + int64(time.Since(began)/(10*time.Second))
 	if got := alone.tries.Load() - before; got > claims*delivery.DefaultBatch {
 		t.Errorf("the sender without peers took %d messages, want at most %d claims", got, claims)

@@ -76,7 +76,7 @@ func TestStartFailures(t *testing.T) {
 	}
 }
 
-// Two nodes must not share a port, as they would if both reused it.
+// A second node cannot listen on a port that is in use, as it could if both nodes enabled port reuse.
 func TestAddressOfAnotherNode(t *testing.T) {
 	for _, listen := range []string{loopback, "/ip4/127.0.0.1/tcp/0/ws", "/ip4/127.0.0.1/udp/0/quic-v1"} {
 		owner := run(t, Options{Listen: []string{listen}})
@@ -88,7 +88,7 @@ func TestAddressOfAnotherNode(t *testing.T) {
 		ran := make(chan struct{})
 		go func() {
 			select {
-			case <-n.Ready(): // which it should not be
+			case <-n.Ready(): // must not happen; Close keeps Run from hanging
 				n.Close()
 			case <-ran:
 			}
@@ -161,14 +161,13 @@ func TestLifecycle(t *testing.T) {
 	})
 }
 
-// A node whose archive has died must not go on, as in waku-org/nwaku#4064 one
-// did.
+// A node must stop when its archive has died. In waku-org/nwaku#4064, a node kept running.
 func TestPanickingArchiveEndsRun(t *testing.T) {
 	n, backend := faultyNode(t, Options{})
 	r := runNode(t, n)
 	backend.fault <- func() error { panic("disk on fire") }
 	publish(t, r, shard0, 0, 1)
-	err := r.end(t)
+	err := r.wait(t)
 	if err == nil || !strings.Contains(err.Error(), "archive") || !strings.Contains(err.Error(), "disk on fire") {
 		t.Errorf("run: %v, want the archive's panic", err)
 	}
@@ -179,7 +178,7 @@ func TestPanickingArchiveEndsRun(t *testing.T) {
 	}
 }
 
-// Nothing else may leave the node healthy without a part of it either.
+// Run also fails if the caller closes the relay or the archive, so that the node cannot look healthy without it.
 func TestClosedPartEndsRun(t *testing.T) {
 	for name, closePart := range map[string]func(*Node) error{
 		"relay":   func(n *Node) error { return n.Relay().Close() },
@@ -192,7 +191,7 @@ func TestClosedPartEndsRun(t *testing.T) {
 			if err := closePart(r.Node); err != nil {
 				t.Fatal(err)
 			}
-			if err := r.end(t); err == nil || !strings.Contains(err.Error(), name) {
+			if err := r.wait(t); err == nil || !strings.Contains(err.Error(), name) {
 				t.Errorf("run: %v, want an error that names the %s", err, name)
 			}
 		})
@@ -203,7 +202,7 @@ func TestOptionsValidate(t *testing.T) {
 	err := Options{
 		Relay: relay.Options{
 			Topics: []string{""}, OutboundQueue: -1,
-			Store: new(app).stage,
+			Store: new(keyChan).stage,
 		},
 		Listen: []string{loopback, "127.0.0.1:4001"},
 		Peers: []string{

@@ -35,7 +35,7 @@ const (
 func admit(t *testing.T, m network.ResourceManager, address string, n int) (scopes []network.ConnManagementScope) {
 	t.Helper()
 	for range n {
-		// Without a file descriptor, as for QUIC: their limit is the machine's.
+		// Reserve no file descriptor, as with QUIC, because the limit on descriptors depends on the machine.
 		if s, err := m.OpenConnection(network.DirInbound, false, multiaddr.StringCast(address)); err == nil {
 			t.Cleanup(s.Done)
 			scopes = append(scopes, s)
@@ -91,7 +91,7 @@ func TestWhatCountsAsOneAddress(t *testing.T) {
 	}
 }
 
-// All peers of an address can reconnect once at once, and again after 40 s.
+// All peers behind one IP address can connect and immediately reconnect. The next reconnect works after 40 s.
 func TestConnectionRate(t *testing.T) {
 	const n = 200
 	for _, address := range []string{natV4, natV6} {
@@ -114,8 +114,7 @@ func TestConnectionRate(t *testing.T) {
 	}
 }
 
-// As many peers as the node accepts connect at once: no other limit stops them between the
-// handshake and gossipsub.
+// If MaxConns peers connect at once, no other resource limit stops them between the handshake and gossipsub.
 func TestOtherLimitsHaveRoom(t *testing.T) {
 	const n = 5000 // more than go-libp2p allows on any likely machine
 	m := managerOf(t, HostOptions(Options{ConnsPerIP: n, MaxConns: n}))
@@ -172,7 +171,7 @@ func TestRefusalsAreVisible(t *testing.T) {
 	n := run(t, Options{ConnsPerIP: 2, MaxConns: 3, Logger: slog.New(log)})
 	log.Await(t, "node is ready")
 	m := n.host.Network().ResourceManager()
-	logged := func(what string, want ...string) {
+	expectLogged := func(what string, want ...string) {
 		t.Helper()
 		if len(log) != 1 {
 			t.Fatalf("%s: %d lines in the log, want 1", what, len(log))
@@ -187,19 +186,19 @@ func TestRefusalsAreVisible(t *testing.T) {
 	}
 
 	admit(t, m, natV4, 7)
-	logged("per address", "address="+natV4, "limit=ip ", "--conns-per-ip")
+	expectLogged("per address", "address="+natV4, "limit=ip ", "--conns-per-ip")
 	admit(t, m, natV4, 100) // the burst is 16
-	logged("rate", "address="+natV4, "limit=ip_rate", "--conns-per-ip")
+	expectLogged("rate", "address="+natV4, "limit=ip_rate", "--conns-per-ip")
 	admit(t, m, natV6, 2)
-	logged("total", "address="+natV6, "limit=total", "--max-conns")
+	expectLogged("total", "address="+natV6, "limit=total", "--max-conns")
 	for range 1 << 20 {
 		if _, err := m.OpenStream("greedy", network.DirInbound); err != nil {
 			break
 		}
 	}
-	logged("streams", "resource=stream")
+	expectLogged("streams", "resource=stream")
 	_ = m.ViewSystem(func(s network.ResourceScope) error { return s.ReserveMemory(1<<50, network.ReservationPriorityAlways) })
-	logged("memory", "resource=memory")
+	expectLogged("memory", "resource=memory")
 	_, _ = m.OpenConnection(network.DirOutbound, false, multiaddr.StringCast(natV6))
 	_, _ = m.OpenConnection(network.DirOutbound, false, multiaddr.StringCast(natV6))
 
@@ -216,7 +215,7 @@ func TestRefusalsAreVisible(t *testing.T) {
 	}
 }
 
-// The limit of all connections holds on loopback too.
+// MaxConns applies to loopback connections too.
 func TestMaxConns(t *testing.T) {
 	hub := run(t, Options{Listen: []string{loopback}, MaxConns: 1})
 	if err := run(t, Options{}).Connect(p2ptest.Deadline(t), hub.AddrInfo()); err != nil {

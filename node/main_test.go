@@ -44,8 +44,7 @@ func run(t *testing.T, o Options) *running {
 	return runNode(t, n)
 }
 
-// runNode runs n until the test ends, when it must end without an error unless
-// the test has taken its result.
+// runNode runs n until the test ends. Run must then return nil, unless the test has taken its result with wait.
 func runNode(t *testing.T, n *Node) *running {
 	t.Helper()
 	n.transport = p2ptest.Transport(t)
@@ -66,7 +65,7 @@ func (r *running) stop(t *testing.T) {
 	t.Helper()
 	closed := make(chan error, 1)
 	go func() { closed <- r.Close() }()
-	if err := r.end(t); err != nil {
+	if err := r.wait(t); err != nil {
 		t.Errorf("run: %v", err)
 	}
 	if err := <-closed; err != nil {
@@ -74,8 +73,8 @@ func (r *running) stop(t *testing.T) {
 	}
 }
 
-// end waits for the end of Run and returns its result, nil if it was returned before.
-func (r *running) end(t *testing.T) error {
+// wait waits for Run to return, and returns its error. Later calls return nil.
+func (r *running) wait(t *testing.T) error {
 	t.Helper()
 	select {
 	case err := <-r.ended:
@@ -86,8 +85,8 @@ func (r *running) end(t *testing.T) error {
 	}
 }
 
-// join connects a to b and waits until they are in each other's meshes.
-func join(t *testing.T, a, b *running, topics ...string) {
+// connect connects a to b, and waits until both have a mesh peer on each of the topics.
+func connect(t *testing.T, a, b *running, topics ...string) {
 	t.Helper()
 	ctx := p2ptest.Deadline(t)
 	if err := a.Connect(ctx, b.AddrInfo()); err != nil {
@@ -102,6 +101,7 @@ func join(t *testing.T, a, b *running, topics ...string) {
 	}
 }
 
+// numbered returns test message i, whose timestamp is in 1970.
 func numbered(i int) *pb.WakuMessage {
 	return &pb.WakuMessage{
 		Payload:      fmt.Appendf(nil, "message %d", i),
@@ -123,10 +123,10 @@ func publish(t *testing.T, n *running, topic string, first, last int) (keys []me
 	return keys
 }
 
-// app is a stage that hands on the key of each message.
-type app chan message.Key
+// A keyChan stands in for an application: its stage method sends the key of each message to the channel.
+type keyChan chan message.Key
 
-func (a app) stage(_ context.Context, env *message.Envelope) error {
+func (a keyChan) stage(_ context.Context, env *message.Envelope) error {
 	key, err := env.Key(siteTest)
 	if err == nil {
 		a <- key
@@ -135,7 +135,7 @@ func (a app) stage(_ context.Context, env *message.Envelope) error {
 }
 
 // take returns the next n keys, ascending.
-func (a app) take(t *testing.T, n int) (keys []message.Key) {
+func (a keyChan) take(t *testing.T, n int) (keys []message.Key) {
 	t.Helper()
 	ctx := p2ptest.Deadline(t)
 	for len(keys) < n {
@@ -150,7 +150,7 @@ func (a app) take(t *testing.T, n int) (keys []message.Key) {
 	return keys
 }
 
-func archived(t *testing.T, all iter.Seq2[message.Key, error]) (keys []message.Key) {
+func collectKeys(t *testing.T, all iter.Seq2[message.Key, error]) (keys []message.Key) {
 	t.Helper()
 	for k, err := range all {
 		if err != nil {
@@ -161,28 +161,28 @@ func archived(t *testing.T, all iter.Seq2[message.Key, error]) (keys []message.K
 	return keys
 }
 
-// faulty is a backend whose inserts do what a test says first.
-type faulty struct {
+// faultyBackend takes a function from fault before each insert and calls it. If that fails, so does the insert.
+type faultyBackend struct {
 	archive.Backend
 	fault chan func() error // one for each insert
 }
 
-func (f faulty) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
+func (f faultyBackend) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
 	if err := (<-f.fault)(); err != nil {
 		return nil, err
 	}
 	return f.Backend.Insert(ctx, rows)
 }
 
-// faultyNode is a node alone on shard0 with a faulty archive.
-func faultyNode(t *testing.T, o Options) (*Node, faulty) {
+// faultyNode returns a node on shard0 that needs no peers and is not running yet, and its backend.
+func faultyNode(t *testing.T, o Options) (*Node, faultyBackend) {
 	t.Helper()
 	o.Archive, o.Relay.Topics, o.Relay.AllowNoPeers = "memory", []string{shard0}, true
 	n, err := New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	backend := faulty{Backend: archive.NewMemory(), fault: make(chan func() error, 1)}
+	backend := faultyBackend{Backend: archive.NewMemory(), fault: make(chan func() error, 1)}
 	n.openBackend = func(context.Context) (archive.Backend, error) { return backend, nil }
 	return n, backend
 }

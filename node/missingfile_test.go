@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
-// A node starts without the file of its archive, and its own log says where the payloads have gone.
+// A node starts although its archive's database file was deleted, and logs where the leftover payloads were moved.
 func TestStartWithoutTheArchiveFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "relay.db")
 	db, err := sqlite.Open(t.Context(), file)
@@ -23,7 +23,7 @@ func TestStartWithoutTheArchiveFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var log transcript
+	var log logBuffer
 	run(t, Options{Archive: "sqlite:" + file, Logger: log.logger()})
 	log.await(t, "relay.db.replaced-1")
 	log.await(t, "bytes=10000")

@@ -25,17 +25,17 @@ import (
 func TestArchives(t *testing.T) {
 	for _, name := range []string{"memory", "sqlite::memory:", "sqlite:" + filepath.Join(t.TempDir(), "a ?#%.db")} {
 		for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
-			t.Run(name+" "+path.String(), func(t *testing.T) { exchange(t, name, path) })
+			t.Run(name+" "+path.String(), func(t *testing.T) { testArchive(t, name, path) })
 		}
 	}
 }
 
-// exchange has A publish to B and expects that each consumer of B saw each
-// message once.
-func exchange(t *testing.T, name string, path relay.Path) {
+// testArchive publishes from node A to node B, which has the named archive. It checks that B's validator, observer,
+// stages, archive and sync set each saw every message once.
+func testArchive(t *testing.T, name string, path relay.Path) {
 	const n = 20
 	var validated, received atomic.Int64
-	first, second := make(app, n), make(app, n)
+	first, second := make(keyChan, n), make(keyChan, n)
 	a, b := options(shard0), options(shard0)
 	a.Relay.Path, b.Relay.Path = path, path
 	b.Archive, b.Sync = name, true
@@ -50,10 +50,10 @@ func exchange(t *testing.T, name string, path relay.Path) {
 		}
 	}}
 	nodeA, nodeB := run(t, a), run(t, b)
-	join(t, nodeA, nodeB, shard0)
-	// A file keeps what the path before stored: other messages each time.
+	connect(t, nodeA, nodeB, shard0)
+	// The subtests of all paths share one database, so each path publishes different messages.
 	want := publish(t, nodeA, shard0, int(path)*n, (int(path)+1)*n)
-	for _, stage := range []app{first, second} {
+	for _, stage := range []keyChan{first, second} {
 		if diff := cmp.Diff(want, stage.take(t, n)); diff != "" {
 			t.Errorf("stage (-want +got):\n%s", diff)
 		}
@@ -61,7 +61,7 @@ func exchange(t *testing.T, name string, path relay.Path) {
 	if validated.Load() != n || received.Load() != n {
 		t.Errorf("%d validated, %d received, want %d", validated.Load(), received.Load(), n)
 	}
-	stored := archived(t, nodeB.Archive().Keys(p2ptest.Deadline(t)))
+	stored := collectKeys(t, nodeB.Archive().Keys(p2ptest.Deadline(t)))
 	if diff := cmp.Diff(want, stored[len(stored)-n:]); diff != "" {
 		t.Errorf("archive (-want +got):\n%s", diff)
 	}
@@ -73,15 +73,14 @@ func exchange(t *testing.T, name string, path relay.Path) {
 	}
 }
 
-// The same bytes on two topics are two messages, as in ChainSafe/lodestar#9070
-// they were not.
+// The same bytes on two topics are two messages. ChainSafe/lodestar#9070 treated them as one.
 func TestSameBytesOnTwoTopics(t *testing.T) {
-	seen := make(app, 4)
+	seen := make(keyChan, 4)
 	a, b := options(shard0, shard1), options(shard0, shard1)
 	b.Archive, b.Sync = "sqlite::memory:", true
 	b.Relay.Stages = []relay.Stage{seen.stage}
 	nodeA, nodeB := run(t, a), run(t, b)
-	join(t, nodeA, nodeB, shard0, shard1)
+	connect(t, nodeA, nodeB, shard0, shard1)
 	want := append(publish(t, nodeA, shard0, 0, 1), publish(t, nodeA, shard1, 0, 1)...)
 	slices.SortFunc(want, message.Key.Compare)
 	if want[0].Hash == want[1].Hash {
@@ -90,28 +89,28 @@ func TestSameBytesOnTwoTopics(t *testing.T) {
 	if diff := cmp.Diff(want, seen.take(t, 2)); diff != "" {
 		t.Errorf("delivered (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(want, archived(t, nodeB.Archive().Keys(p2ptest.Deadline(t)))); diff != "" {
+	if diff := cmp.Diff(want, collectKeys(t, nodeB.Archive().Keys(p2ptest.Deadline(t)))); diff != "" {
 		t.Errorf("archive (-want +got):\n%s", diff)
 	}
 }
 
 func TestEphemeral(t *testing.T) {
-	seen := make(app, 2)
+	seen := make(keyChan, 2)
 	a, b := options(shard0), options(shard0)
 	b.Archive, b.Sync = "sqlite::memory:", true
 	b.Relay.Stages = []relay.Stage{seen.stage}
 	nodeA, nodeB := run(t, a), run(t, b)
-	join(t, nodeA, nodeB, shard0)
-	passing := numbered(0)
-	passing.Ephemeral = proto.Bool(true)
-	if _, err := nodeA.Relay().Publish(p2ptest.Deadline(t), shard0, passing); err != nil {
+	connect(t, nodeA, nodeB, shard0)
+	ephemeral := numbered(0)
+	ephemeral.Ephemeral = proto.Bool(true)
+	if _, err := nodeA.Relay().Publish(p2ptest.Deadline(t), shard0, ephemeral); err != nil {
 		t.Fatal(err)
 	}
 	kept := publish(t, nodeA, shard0, 1, 2)
 	if got := seen.take(t, 2); got[1] != kept[0] {
 		t.Errorf("delivered %v, want the ephemeral message and %v", got, kept)
 	}
-	if diff := cmp.Diff(kept, archived(t, nodeB.Archive().Keys(p2ptest.Deadline(t)))); diff != "" {
+	if diff := cmp.Diff(kept, collectKeys(t, nodeB.Archive().Keys(p2ptest.Deadline(t)))); diff != "" {
 		t.Errorf("archive (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(kept, slices.Collect(nodeB.SyncSet().Keys())); diff != "" {
@@ -122,8 +121,7 @@ func TestEphemeral(t *testing.T) {
 	}
 }
 
-// What was accepted before Close is in the file, and in the sync set of the
-// node that opens it next.
+// Messages that were accepted before Close are in the file, and in the sync set of the node that opens it next.
 func TestStopCommits(t *testing.T) {
 	const n = 200
 	file := filepath.Join(t.TempDir(), "archive.db")
@@ -139,7 +137,7 @@ func TestStopCommits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, archived(t, archive.Keys(p2ptest.Deadline(t), backend))); diff != "" {
+	if diff := cmp.Diff(want, collectKeys(t, archive.Keys(p2ptest.Deadline(t), backend))); diff != "" {
 		t.Errorf("file after the stop (-want +got):\n%s", diff)
 	}
 	if err := backend.Close(); err != nil {
@@ -157,8 +155,8 @@ func TestStopCommits(t *testing.T) {
 	}
 }
 
-// A second node on the same file would take the first one's messages for its own. With another
-// message hash, each message would be stored twice.
+// A node refuses a file that another node has open, since it would take that node's messages for its own. It also
+// refuses a file that was written with another message hash, since each message would be stored twice.
 func TestFileThatIsNotTheNodesOwn(t *testing.T) {
 	o := options(shard0)
 	o.Archive, o.Relay.AllowNoPeers = "sqlite:"+filepath.Join(t.TempDir(), "archive.db"), true
@@ -182,16 +180,16 @@ func TestFileThatIsNotTheNodesOwn(t *testing.T) {
 	run(t, o)
 }
 
-// What a failing disk takes from the archive leaves the sync set.
+// Messages that the archive has lost, as after a disk failure, are removed from the sync set.
 func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "archive.db")
 	o := options(shard0)
 	o.Archive, o.Sync, o.Relay.AllowNoPeers = "sqlite:"+file, true, true
-	arrived := make(app, 5)
+	arrived := make(keyChan, 5)
 	o.Relay.Stages = []relay.Stage{arrived.stage}
 	n := run(t, o)
 	want := publish(t, n, shard0, 0, 5)
-	arrived.take(t, 5) // the sync set has them before
+	arrived.take(t, 5) // the sync set gets each message before the stage does
 	other, err := sqlite.Open(p2ptest.Deadline(t), file)
 	if err != nil {
 		t.Fatal(err)
@@ -205,13 +203,12 @@ func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 	}
 }
 
-// What the retention deletes leaves the sync set with it; a message from far ahead
-// is published and not stored.
+// Messages that the retention deletes are also removed from the sync set.
 func TestRetention(t *testing.T) {
 	o := options(shard0)
 	o.Archive, o.Sync, o.Relay.AllowNoPeers = "sqlite::memory:", true, true
 	o.Retention.Count = 3
-	arrived := make(app, 10)
+	arrived := make(keyChan, 10)
 	o.Relay.Stages = []relay.Stage{arrived.stage}
 	n := run(t, o)
 	want := publish(t, n, shard0, 0, 10)[7:]
@@ -219,7 +216,7 @@ func TestRetention(t *testing.T) {
 	if err := n.Archive().Prune(p2ptest.Deadline(t)); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, archived(t, n.Archive().Keys(p2ptest.Deadline(t)))); diff != "" {
+	if diff := cmp.Diff(want, collectKeys(t, n.Archive().Keys(p2ptest.Deadline(t)))); diff != "" {
 		t.Errorf("archive (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(want, slices.Collect(n.SyncSet().Keys())); diff != "" {
@@ -231,7 +228,7 @@ func TestArchiveWindow(t *testing.T) {
 	o := options(shard0)
 	o.Archive, o.Relay.AllowNoPeers, o.ArchiveWindow = "memory", true, time.Hour
 	n := run(t, o)
-	publish(t, n, shard0, 0, 2) // of 1970
+	publish(t, n, shard0, 0, 2) // with timestamps in 1970
 	n.stop(t)
 	if s := n.Relay().Stats()[0]; s.Published != 2 || s.Delivered != 0 || s.Causes[relay.DropStore] != 2 {
 		t.Errorf("published %d, delivered %d, dropped %d, want 2, 0, 2", s.Published, s.Delivered, s.Causes[relay.DropStore])

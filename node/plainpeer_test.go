@@ -35,7 +35,7 @@ type plainPeer struct {
 	stop   func()
 }
 
-// plainOptions say how a plainPeer behaves, and whom it tells what it sees.
+// plainOptions has a plainPeer's settings, and the callbacks through which it reports what it sees.
 type plainOptions struct {
 	nwaku    bool // otherwise go-waku
 	identity crypto.PrivKey
@@ -98,7 +98,8 @@ func (pruned pruneTracer) Trace(e *pubsubpb.TraceEvent) {
 	}
 }
 
-// answerMetadata names cluster 0 and its first shards, in the unpacked field.
+// answerMetadata returns a handler of Waku's metadata protocol that reports cluster 0 and the shards 0 to shards-1. It
+// encodes them as an unpacked protobuf field.
 func answerMetadata(shards int) network.StreamHandler {
 	answer := []byte{1 << 3, 0}
 	for shard := range byte(shards) {
@@ -140,7 +141,7 @@ func startPlainPeer(t *testing.T, o plainOptions) *plainPeer {
 		readers.Go(func() {
 			for m, err := sub.Next(ctx); err == nil; m, err = sub.Next(ctx) {
 				var w pb.WakuMessage
-				_ = proto.Unmarshal(m.GetData(), &w) // as the validator has
+				_ = proto.Unmarshal(m.GetData(), &w) // cannot fail: the validator has decoded it
 				o.received(w.GetPayload())
 			}
 		})

@@ -18,15 +18,15 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// recorded has A publish 10 messages to B, and returns B once both have stopped.
-func recorded(t *testing.T, o Options) *running {
+// runReceiver publishes 10 messages to a node with the options o, and returns that node after it has stopped.
+func runReceiver(t *testing.T, o Options) *running {
 	t.Helper()
-	seen := make(app, 10)
+	seen := make(keyChan, 10)
 	o.Relay.Topics, o.Listen = []string{shard0}, []string{loopback}
 	o.Relay.Counts = counters.New()
 	o.Relay.Stages = []relay.Stage{seen.stage}
 	a, b := run(t, options(shard0)), run(t, o)
-	join(t, a, b, shard0)
+	connect(t, a, b, shard0)
 	for i := range 10 {
 		publish(t, a, shard0, i, i+1)
 		seen.take(t, 1)
@@ -36,17 +36,17 @@ func recorded(t *testing.T, o Options) *running {
 	return b
 }
 
-// TestRecord: what was accepted is recorded once and in order, with and without an
-// archive, and counts nothing.
+// Accepted messages are recorded once and in order, with and without an archive. Recording adds no counted decode, hash
+// or copy.
 func TestRecord(t *testing.T) {
 	for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
 		for _, archive := range []string{"", "sqlite::memory:"} {
 			t.Run(path.String()+" "+archive, func(t *testing.T) {
 				o := Options{Archive: archive, Relay: relay.Options{Path: path}}
-				plain := recorded(t, o)
+				plain := runReceiver(t, o)
 				o.Record.Path = filepath.Join(t.TempDir(), "x.corpus")
 				before := time.Now().Round(0)
-				b := recorded(t, o)
+				b := runReceiver(t, o)
 				checkRecording(t, o.Record.Path, before, time.Now())
 				if diff := cmp.Diff(counters.Load(plain.options.Relay.Counts), counters.Load(b.options.Relay.Counts)); diff != "" {
 					t.Errorf("recording counts (-without +with):\n%s", diff)
@@ -59,8 +59,7 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// checkRecording expects the messages 0 to 9, which arrived after a time and
-// before another.
+// checkRecording checks that the file has the messages 0 to 9, with arrival times in order between after and before.
 func checkRecording(t *testing.T, path string, after, before time.Time) {
 	t.Helper()
 	f, err := os.Open(path)
@@ -88,15 +87,15 @@ func checkRecording(t *testing.T, path string, after, before time.Time) {
 	}
 }
 
-// TestRecordFails: a recording that cannot go on disturbs nobody, and shows.
+// A failed recording does not disturb delivery, and shows in the metrics.
 func TestRecordFails(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	o := Options{Record: corpus.Options{Path: path, MaxBytes: corpus.MinMaxBytes}}
-	seen := make(app, 10)
+	seen := make(keyChan, 10)
 	o.Relay.Topics, o.Listen, o.Relay.Stages = []string{shard0}, []string{loopback}, []relay.Stage{seen.stage}
 	a, b := run(t, options(shard0)), run(t, o)
-	join(t, a, b, shard0)
-	if err := os.WriteFile(path+".1", []byte("not ours"), 0o600); err != nil { // the way of the next file is barred
+	connect(t, a, b, shard0)
+	if err := os.WriteFile(path+".1", []byte("not ours"), 0o600); err != nil { // makes the rotation fail
 		t.Fatal(err)
 	}
 	for i := range 10 {

@@ -16,7 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
-// databases makes an empty database for each driver, and returns its names for a node and for that driver.
+// databases has a function for each SQL driver that creates an empty database. name is for Options.Archive, and source
+// is for sql.Open.
 var databases = map[string]func(testing.TB) (name, source string){
 	"sqlite": func(t testing.TB) (name, source string) {
 		file := filepath.Join(t.TempDir(), "archive.db")
@@ -40,13 +41,14 @@ func execute(t testing.TB, driver, source, statements string) {
 	}
 }
 
-// An operator changes rows with SQL, and starts the node with a retention.
+// The retention is applied correctly after an operator has deleted or inserted rows with SQL.
 func TestRetentionAfterSQL(t *testing.T) {
 	for driver, create := range databases {
 		for limit, retention := range map[string]archive.Retention{"count": {Count: 20}, "size": {Bytes: 410_000}} {
 			t.Run(driver+" "+limit, func(t *testing.T) {
 				name, source := create(t)
-				// restart stores messages of 20 kB, and then changes the stopped node's archive.
+				// restart runs a node that stores the messages first to last-1, of 20 kB each, and checks that pruning
+				// leaves want messages. It then stops the node and executes statements.
 				restart := func(r archive.Retention, first, last, want int, statements string) {
 					t.Helper()
 					n := run(t, Options{Archive: name, Retention: r, Logger: slog.New(slog.DiscardHandler)})
@@ -56,7 +58,7 @@ func TestRetentionAfterSQL(t *testing.T) {
 						archiveOnly(t, n, m)
 					}
 					err := n.Archive().Prune(t.Context())
-					if got := len(archived(t, n.Archive().Keys(t.Context()))); err != nil || got != want {
+					if got := len(collectKeys(t, n.Archive().Keys(t.Context()))); err != nil || got != want {
 						t.Errorf("%d messages are left, want %d: %v", got, want, err)
 					}
 					n.stop(t)

@@ -10,9 +10,9 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// An outbox publishes messages long after they were stamped. They say nothing about a clock.
+// An outbox may publish a message long after its timestamp, so PublishBytes must not affect the time reported to peers.
 func TestRepublishedMessageIsNoClock(t *testing.T) {
-	delivered := make(app, 1)
+	delivered := make(keyChan, 1)
 	o := options(shard0)
 	o.Relay.AllowNoPeers, o.Relay.Stages = true, []relay.Stage{delivered.stage}
 	n := run(t, o)

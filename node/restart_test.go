@@ -19,22 +19,22 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// lasting is an archive in memory that outlives its node.
-type lasting struct {
+// reusableBackend is an in-memory backend that outlives its node. A recount of its rows takes recountTime.
+type reusableBackend struct {
 	archive.Backend
 	recountTime time.Duration
 }
 
-func (l lasting) open(context.Context) (archive.Backend, error) { return l, nil }
+func (l reusableBackend) open(context.Context) (archive.Backend, error) { return l, nil }
 
-func (l lasting) Size(ctx context.Context) (archive.Size, error) {
+func (l reusableBackend) Size(ctx context.Context) (archive.Size, error) {
 	if upkeep.RecountAsked(ctx) {
 		time.Sleep(l.recountTime)
 	}
 	return l.Backend.Size(ctx)
 }
 
-func (lasting) Close() error { return nil }
+func (reusableBackend) Close() error { return nil }
 
 // aged returns message i with a timestamp that lies age in the past.
 func aged(i int, age time.Duration) *pb.WakuMessage {
@@ -45,19 +45,20 @@ func aged(i int, age time.Duration) *pb.WakuMessage {
 
 func syncWith(t *testing.T, n, with *running) {
 	t.Helper()
-	join(t, n, with, shard0)
+	connect(t, n, with, shard0)
 	if _, err := n.Syncer().Sync(t.Context(), with.ID()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A subscriber returns before store sync has fetched what the node has missed, so its query would not find that.
+// A restarted node pushes the recent messages that it missed while it was down. A subscriber reconnects before store
+// sync has fetched them, so its store query would not find them. A new node pushes none.
 func TestRestartPushesMissedMessages(t *testing.T) {
 	for name, restarted := range map[string]bool{"restarted node": true, "new node": false} {
 		t.Run(name, func(t *testing.T) {
 			inBothNetworks(t, func(t *testing.T, o Options) {
 				a := run(t, o)
-				o.Archive, o.Backend, o.Filter = "", lasting{Backend: archive.NewMemory()}.open, new(filter.Options)
+				o.Archive, o.Backend, o.Filter = "", reusableBackend{Backend: archive.NewMemory()}.open, new(filter.Options)
 				b := run(t, o)
 				if restarted {
 					archiveOnly(t, b, aged(0, time.Hour))
@@ -85,7 +86,7 @@ func TestRestartPushesMissedMessages(t *testing.T) {
 	}
 }
 
-// The node has missed more than the queue of its slow light client holds.
+// The node has missed more messages than the queue of its slow light client holds. Only missed messages are dropped.
 func TestRestartKeepsLiveMessages(t *testing.T) {
 	inBothNetworks(t, func(t *testing.T, o Options) {
 		const missed, live, size = 100, 20, 140_000
@@ -96,7 +97,7 @@ func TestRestartKeepsLiveMessages(t *testing.T) {
 		}
 		o.Relay.Path = relay.PathZerocopy
 		a := run(t, o)
-		o.Archive, o.Backend, o.Filter = "", lasting{Backend: archive.NewMemory()}.open, new(filter.Options)
+		o.Archive, o.Backend, o.Filter = "", reusableBackend{Backend: archive.NewMemory()}.open, new(filter.Options)
 		b := run(t, o)
 		archiveOnly(t, b, aged(-1, time.Hour))
 		b.stop(t)
@@ -142,7 +143,7 @@ func TestRestartLosesNoPushToBusyClient(t *testing.T) {
 			return m
 		}
 		a := run(t, o)
-		o.Archive, o.Backend, o.Filter = "", lasting{Backend: archive.NewMemory()}.open, new(filter.Options)
+		o.Archive, o.Backend, o.Filter = "", reusableBackend{Backend: archive.NewMemory()}.open, new(filter.Options)
 		b := run(t, o)
 		archiveOnly(t, b, aged(-1, time.Hour))
 		b.stop(t)
@@ -173,9 +174,9 @@ func TestRestartLosesNoPushToBusyClient(t *testing.T) {
 func TestRestartFetchesNoPrunedMessages(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages, kept = 30, 10
-		o := syncing("")
-		o.Backend, o.Retention.Count = lasting{archive.NewMemory(), 10 * time.Second}.open, kept
-		a, b := run(t, syncing("memory")), run(t, o)
+		o := syncingOptions("")
+		o.Backend, o.Retention.Count = reusableBackend{archive.NewMemory(), 10 * time.Second}.open, kept
+		a, b := run(t, syncingOptions("memory")), run(t, o)
 		for i := range messages {
 			archiveOnly(t, a, numbered(i))
 			archiveOnly(t, b, numbered(i))
@@ -198,7 +199,7 @@ func TestCloseWhileServiceOfStageIsDown(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			return errors.New("timeout")
 		}
-		o, logged := syncing("memory"), make(app, messages)
+		o, logged := syncingOptions("memory"), make(keyChan, messages)
 		o.Relay.AllowNoPeers, o.Relay.Stages = true, []relay.Stage{webhook, logged.stage}
 		n := run(t, o)
 		publish(t, n, shard0, 0, messages)

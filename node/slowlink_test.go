@@ -38,19 +38,19 @@ const (
 	archiving                      // a node with an archive, and relaynode's window of 20 s
 )
 
-// A station is a node or bare gossipsub. It notes what its application gets.
+// A station is a node or bare gossipsub. It records the delay of each message that its application gets.
 type station struct {
 	t       *testing.T
 	host    host.Host
-	node    *running // nil: bare
+	node    *running // nil for bare gossipsub
 	publish func(*pb.WakuMessage) error
 
 	mu      sync.Mutex
-	delays  map[uint64]time.Duration // by message, of its first delivery
+	delays  map[uint64]time.Duration // delay of the first delivery, by message id
 	repeats int
 }
 
-func (s *station) note(m *pb.WakuMessage) {
+func (s *station) record(m *pb.WakuMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := binary.BigEndian.Uint64(m.GetPayload())
@@ -80,7 +80,7 @@ func newStation(t *testing.T, kind stationKind, change ...func(*Options)) *stati
 	}
 	o.Relay.Stages = []relay.Stage{func(_ context.Context, env *message.Envelope) error {
 		m, err := env.Message(counters.Site{})
-		s.note(m)
+		s.record(m)
 		return err
 	}}
 	s.node = run(t, o)
@@ -113,7 +113,7 @@ func (s *station) startBare(o Options) {
 	go func() {
 		for got, err := sub.Next(ctx); err == nil; got, err = sub.Next(ctx) {
 			if m, err := message.Aliasing.Decode(got.GetData()); err == nil {
-				s.note(m)
+				s.record(m)
 			}
 		}
 	}()
@@ -144,11 +144,11 @@ func (s *station) dialOver(mbit float64, others ...*station) {
 	s.dial(others...)
 }
 
-var lastOffered atomic.Uint64
+var lastMessageID atomic.Uint64
 
-// offer waits for the meshes, and has each source publish at a rate for a time. Each message is stamped
-// when Publish is called. It returns those that Publish has accepted.
-func offer(perSecond, size int, span time.Duration, sources ...*station) (accepted []uint64) {
+// publishFor waits for the meshes to form, and then has each source publish perSecond messages a second for span. Each
+// message is stamped when Publish is called. It returns the ids of the messages that Publish accepted.
+func publishFor(perSecond, size int, span time.Duration, sources ...*station) (accepted []uint64) {
 	time.Sleep(4 * time.Second)
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -157,7 +157,7 @@ func offer(perSecond, size int, span time.Duration, sources ...*station) (accept
 		all.Go(func() {
 			for due := began; due.Sub(began) < span && time.Since(began) < span+time.Second; due = due.Add(time.Second / time.Duration(perSecond)) {
 				time.Sleep(time.Until(due))
-				id, payload := lastOffered.Add(1), make([]byte, size)
+				id, payload := lastMessageID.Add(1), make([]byte, size)
 				binary.BigEndian.PutUint64(payload, id)
 				if s.publish(&pb.WakuMessage{Payload: payload, ContentTopic: "/far/1/x/proto", Timestamp: proto.Int64(time.Now().UnixNano())}) == nil {
 					mu.Lock()
@@ -171,8 +171,9 @@ func offer(perSecond, size int, span time.Duration, sources ...*station) (accept
 	return accepted
 }
 
-// expectShare fails unless a share of the messages arrives within a minute, each once, and none later than longest.
-func (s *station) expectShare(ids []uint64, percent int, longest time.Duration) {
+// expectShare waits a minute, and then checks that at least percent % of ids have arrived, none of them twice and none
+// with a delay above maxDelay.
+func (s *station) expectShare(ids []uint64, percent int, maxDelay time.Duration) {
 	s.t.Helper()
 	time.Sleep(time.Minute)
 	s.mu.Lock()
@@ -184,13 +185,13 @@ func (s *station) expectShare(ids []uint64, percent int, longest time.Duration) 
 		}
 	}
 	s.t.Logf("%d of %d messages, the latest after %v; %d delivered again", got, len(ids), latest, s.repeats)
-	if len(ids) == 0 || 100*got < percent*len(ids) || latest > longest || s.repeats > 0 {
-		s.t.Errorf("want at least %d %% within %v, each once", percent, longest)
+	if len(ids) == 0 || 100*got < percent*len(ids) || latest > maxDelay || s.repeats > 0 {
+		s.t.Errorf("want at least %d %% within %v, each once", percent, maxDelay)
 	}
 }
 
-// withControl runs a slow test with nodes, and with bare gossipsub as its control. The control shows that the limits
-// can be met, but runs none of our code, so it is a long test.
+// withControl runs a slow test twice: with stations of the kind nodes, and with bare gossipsub of the kind control. The
+// control shows that the limits can be met. It runs none of our code, so it needs MSGPATH_LONG_TESTS.
 func withControl(t *testing.T, control, nodes stationKind, test func(*testing.T, stationKind)) {
 	testutil.Slow(t)
 	t.Run("control", func(t *testing.T) {
@@ -210,11 +211,11 @@ func TestSlowLeafBehindPlainPublisher(t *testing.T) {
 		publisher.dial(hub)
 		healthy.dial(hub)
 		slow.dialOver(20, hub)
-		healthy.expectShare(offer(400, 10_000, 20*time.Second, publisher), 99, time.Second)
+		healthy.expectShare(publishFor(400, 10_000, 20*time.Second, publisher), 99, time.Second)
 	})
 }
 
-// The same among nodes only: two publishers, two hubs in a row, 64 Mbit/s, and a leaf with 40 Mbit/s.
+// Two publishers send 64 Mbit/s through two hubs in a row. A leaf with 40 Mbit/s must not slow down the other leaf.
 func TestSlowLeafBehindTwoHubs(t *testing.T) {
 	withControl(t, bareGossip, relaying, func(t *testing.T, kind stationKind) {
 		p, q, first, second := newStation(t, kind), newStation(t, kind), newStation(t, kind), newStation(t, kind)
@@ -224,7 +225,7 @@ func TestSlowLeafBehindTwoHubs(t *testing.T) {
 		second.dial(first)
 		healthy.dial(second)
 		slow.dialOver(40, second)
-		healthy.expectShare(offer(40, 100_000, 70*time.Second, p, q), 99, time.Second)
+		healthy.expectShare(publishFor(40, 100_000, 70*time.Second, p, q), 99, time.Second)
 	})
 }
 
@@ -244,12 +245,12 @@ func TestMeshMemberOnSlowLink(t *testing.T) {
 		if kind == bareDefault { // its short queues drop messages at random, now and then over a fifth
 			percent = 70
 		}
-		slow.expectShare(offer(15, 16_000, 90*time.Second, others[0]), percent, 20*time.Second)
+		slow.expectShare(publishFor(15, 16_000, 90*time.Second, others[0]), percent, 20*time.Second)
 	})
 }
 
-// Two nodes and a narrow link. Publish may block or refuse; each message that it takes is stored, also with
-// many callers, and in a second burst, for which the stream's window has grown.
+// Over a slow link, Publish may block or refuse, but each message that it accepts is stored. That also holds with many
+// callers, and in a second burst, for which the stream's window has grown.
 func TestBurstOverSlowLink(t *testing.T) {
 	for _, c := range []struct {
 		mbit    float64
@@ -260,7 +261,7 @@ func TestBurstOverSlowLink(t *testing.T) {
 				from, to := newStation(t, archiving), newStation(t, archiving)
 				from.dialOver(c.mbit, to)
 				for _, span := range []time.Duration{time.Minute, 20 * time.Second} {
-					sent := offer(50/c.callers, 100_000, span, slices.Repeat([]*station{from}, c.callers)...)
+					sent := publishFor(50/c.callers, 100_000, span, slices.Repeat([]*station{from}, c.callers)...)
 					if to.expectShare(sent, 100, 20*time.Second); float64(len(sent)) < c.mbit*span.Seconds() {
 						t.Errorf("%d messages do not fill four fifths of the link", len(sent))
 					}
@@ -270,13 +271,14 @@ func TestBurstOverSlowLink(t *testing.T) {
 	}
 }
 
-// A triangle with one corner on 5 Mbit/s, and one burst of 90 MB. The other two get each message once.
+// Three nodes are all connected, one of them over 5 Mbit/s. After a burst of 90 MB, the late copies that the slow node
+// forwards must not be delivered again.
 func TestLateCopiesAreNotNew(t *testing.T) {
 	withControl(t, bareDefault, relaying, func(t *testing.T, kind stationKind) {
 		a, b, slow := newStation(t, kind), newStation(t, kind), newStation(t, kind)
 		a.dial(b)
 		slow.dialOver(5, a, b)
-		sent := offer(30, 100_000, 30*time.Second, a)
+		sent := publishFor(30, 100_000, 30*time.Second, a)
 		time.Sleep(5 * time.Minute)
 		b.expectShare(sent, 100, time.Second)
 	})
@@ -286,8 +288,8 @@ func withWindow(window time.Duration) func(*Options) {
 	return func(o *Options) { o.ArchiveWindow = window }
 }
 
-// A hub sends twice as much as a leaf's link carries, for a long time. What the leaf gets is still in time for its
-// archive, whatever their window, and the hub counts the rest for that peer.
+// A hub sends twice as much as a leaf's link carries, for a long time. The messages that reach the leaf are still
+// within ArchiveWindow, short or long. The hub counts the others as dropped for that peer.
 func TestOverloadedLinkStaysInTime(t *testing.T) {
 	for _, window := range []time.Duration{20 * time.Second, 6 * time.Second} {
 		t.Run(window.String(), func(t *testing.T) {
@@ -295,7 +297,7 @@ func TestOverloadedLinkStaysInTime(t *testing.T) {
 				publisher, hub, slow := newStation(t, relaying), newStation(t, relaying, withWindow(window)), newStation(t, archiving, withWindow(window))
 				publisher.dial(hub)
 				slow.dialOver(1, hub)
-				slow.expectShare(offer(5, 50_000, 6*window, publisher), 45, window)
+				slow.expectShare(publishFor(5, 50_000, 6*window, publisher), 45, window)
 				if past, _ := slow.node.clock.Untimely(); past > 0 {
 					t.Errorf("%d messages came too late", past)
 				}
@@ -313,21 +315,22 @@ func TestTwoOverloadedLinks(t *testing.T) {
 		publisher.dial(first)
 		second.dialOver(2, first)
 		leaf.dialOver(1, second)
-		leaf.expectShare(offer(10, 50_000, 90*time.Second, publisher), 22, 20*time.Second)
+		leaf.expectShare(publishFor(10, 50_000, 90*time.Second, publisher), 22, 20*time.Second)
 	})
 }
 
-// Behind a peer whose queue has no bound in time, a node says that its messages are late, and recovers.
+// Bare gossipsub queues messages however old they get. A node behind it reports that its messages are late, and
+// recovers when the traffic drops.
 func TestLateNodeIsNotReady(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		log := make(p2ptest.Log, 10_000)
 		publisher, slow := newStation(t, bareGossip), newStation(t, archiving, func(o *Options) { o.Logger = slog.New(log) })
 		slow.dialOver(1, publisher)
-		offer(20, 12_000, 70*time.Second, publisher)
+		publishFor(20, 12_000, 70*time.Second, publisher)
 		log.Await(t, "messages arrive too late for the archive")
 		expect(t, slow.node.Node, "/readyz", http.StatusServiceUnavailable, "the node or its links are too slow")
 		expect(t, slow.node.Node, "/metrics", http.StatusOK, "msgpath_messages_late 1\n")
-		offer(1, 12_000, 2*time.Minute, publisher)
+		publishFor(1, 12_000, 2*time.Minute, publisher)
 		expect(t, slow.node.Node, "/readyz", http.StatusOK, "ok")
 		expect(t, slow.node.Node, "/metrics", http.StatusOK, "msgpath_messages_late 0\n")
 	})

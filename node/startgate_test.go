@@ -22,7 +22,7 @@ func TestNoPeerSeesAWakuNodeWithoutItsServices(t *testing.T) {
 		n       *Node
 		address peer.AddrInfo
 	)
-	o := wakuNode()
+	o := wakuNodeOptions()
 	o.Backend = func(context.Context) (archive.Backend, error) {
 		address = peer.AddrInfo{ID: n.ID(), Addrs: n.Host().Network().ListenAddresses()}
 		if err := client.Connect(ctx, address); err == nil {

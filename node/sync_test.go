@@ -18,18 +18,17 @@ import (
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
-// syncing returns options of a node that keeps messages and compares them with
-// peers, whose messages of 1970 are not too old for it.
-func syncing(archive string) Options {
+// syncingOptions returns the options of a node with the named archive and store-sync. The sync range reaches back to
+// the timestamps of numbered, in 1970.
+func syncingOptions(archive string) Options {
 	o := options(shard0)
 	o.Archive, o.Sync = archive, true
 	o.SyncOptions = p2p.Options{Range: 100 * 365 * 24 * time.Hour, Settle: time.Nanosecond}
 	return o
 }
 
-// Of three nodes one is away while messages pass, returns and syncs: then all
-// archives and sets are the same, every hash is that of its message, and what came
-// late took the same way as the others, up to the application.
+// One of three nodes is down while messages are published, and then restarts and syncs. Afterwards all archives and
+// sync sets are equal, every hash matches its message, and the fetched messages have reached the application.
 func TestSyncAfterAbsence(t *testing.T) {
 	for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
 		for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {
@@ -42,29 +41,29 @@ func TestSyncAfterAbsence(t *testing.T) {
 
 func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 	const before, away = 5, 60
-	seen := make(app, 2*away)
+	seen := make(keyChan, 2*away)
 	file := filepath.Join(t.TempDir(), "archive.db")
 	set := func(o Options, stages ...relay.Stage) Options {
 		o.Relay.Path, o.Relay.Hash, o.Relay.Stages = path, hash, stages
 		return o
 	}
-	echo, other := make(app, 2*away), make(app, 2*away)
-	a, b := run(t, set(syncing("memory"), echo.stage)), run(t, set(syncing("sqlite::memory:"), other.stage))
-	c := run(t, set(syncing("sqlite:"+file), seen.stage))
-	join(t, a, b, shard0)
-	join(t, a, c, shard0)
+	echo, other := make(keyChan, 2*away), make(keyChan, 2*away)
+	a, b := run(t, set(syncingOptions("memory"), echo.stage)), run(t, set(syncingOptions("sqlite::memory:"), other.stage))
+	c := run(t, set(syncingOptions("sqlite:"+file), seen.stage))
+	connect(t, a, b, shard0)
+	connect(t, a, c, shard0)
 	if err := a.Relay().WaitMesh(p2ptest.Deadline(t), shard0, 2); err != nil {
 		t.Fatal(err)
 	}
 	publish(t, a, shard0, 0, before)
 	seen.take(t, before)
-	c.stop(t) // cut off
+	c.stop(t)
 	publish(t, a, shard0, before, before+away)
 	echo.take(t, before+away)
 	other.take(t, before+away)
 
 	counts := counters.New()
-	o := set(syncing("sqlite:"+file), seen.stage)
+	o := set(syncingOptions("sqlite:"+file), seen.stage)
 	o.Relay.Counts = counts
 	c = run(t, o)
 	if err := c.Connect(p2ptest.Deadline(t), a.AddrInfo()); err != nil {
@@ -91,13 +90,13 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 // come, however old they are.
 func TestSyncJoinsLater(t *testing.T) {
 	const messages = 5
-	oa, oc := syncing("memory"), syncing("memory")
+	oa, oc := syncingOptions("memory"), syncingOptions("memory")
 	oa.Relay.Topics = append(oa.Relay.Topics, shard1)
 	oa.Relay.AllowNoPeers = true
 	oc.SyncOptions.Range = time.Second
-	echo := make(app, 2*messages)
+	echo := make(keyChan, 2*messages)
 	oa.Relay.Stages = []relay.Stage{echo.stage}
-	seen := make(app, 2*messages)
+	seen := make(keyChan, 2*messages)
 	oc.Relay.Stages = []relay.Stage{seen.stage}
 	a, c := run(t, oa), run(t, oc)
 	publish(t, a, shard0, 0, messages)
@@ -120,12 +119,12 @@ func TestSyncJoinsLater(t *testing.T) {
 	}
 }
 
-// What retention deleted here, and a peer still has, is not compared, and so not
-// fetched again, after a restart neither (nips PR#540), whoever begins.
+// Messages that the retention has deleted are not compared or fetched again from a peer that still has them. That also
+// holds after a restart (nips PR#540), and whichever side begins the session.
 func TestSyncBesideRetention(t *testing.T) {
 	const messages, kept = 20, 5
-	echo, seen := make(app, messages), make(app, messages)
-	oa, oc := syncing("memory"), syncing("sqlite:"+filepath.Join(t.TempDir(), "archive.db"))
+	echo, seen := make(keyChan, messages), make(keyChan, messages)
+	oa, oc := syncingOptions("memory"), syncingOptions("sqlite:"+filepath.Join(t.TempDir(), "archive.db"))
 	oa.Relay.AllowNoPeers, oa.Relay.Stages = true, []relay.Stage{echo.stage}
 	oc.Retention = archive.Retention{Count: kept, Interval: time.Hour}
 	oc.Relay.Stages = []relay.Stage{seen.stage}
@@ -136,7 +135,7 @@ func TestSyncBesideRetention(t *testing.T) {
 		if round == 2 {
 			c.stop(t)
 			c = run(t, oc)
-			prune(t, c, kept) // as it does at its start
+			prune(t, c, kept) // as the node does when it starts
 		}
 		if err := c.Connect(p2ptest.Deadline(t), a.AddrInfo()); err != nil {
 			t.Fatal(err)
@@ -153,12 +152,12 @@ func TestSyncBesideRetention(t *testing.T) {
 	}
 }
 
-// Messages that share a timestamp are kept in part. The others do not come back, and the
-// application gets each once.
+// The retention deletes some of the messages that share one timestamp. Those are not fetched again, and the application
+// gets each message once.
 func TestSyncOfPrunedMessagesWithOneTimestamp(t *testing.T) {
 	const messages, kept = 10, 5
-	echo, seen := make(app, messages), make(app, 5*messages)
-	oa, oc := syncing("memory"), syncing("memory")
+	echo, seen := make(keyChan, messages), make(keyChan, 5*messages)
+	oa, oc := syncingOptions("memory"), syncingOptions("memory")
 	oa.Relay.AllowNoPeers, oa.Relay.Stages = true, []relay.Stage{echo.stage}
 	oc.Retention = archive.Retention{Count: kept, Interval: time.Hour}
 	oc.Relay.Stages = []relay.Stage{seen.stage}
@@ -204,7 +203,7 @@ func expectSame(t *testing.T, n, with *running, hash message.Algorithm) {
 	if got := slices.Collect(n.SyncSet().Keys()); !slices.Equal(got, want) || len(got) == 0 {
 		t.Errorf("sync sets of %d and %d keys differ", len(got), len(want))
 	}
-	keys := archived(t, n.Archive().Keys(p2ptest.Deadline(t)))
+	keys := collectKeys(t, n.Archive().Keys(p2ptest.Deadline(t)))
 	if !slices.Equal(keys, want) {
 		t.Errorf("archive of %d keys and sync set of %d differ", len(keys), len(want))
 	}
@@ -219,7 +218,7 @@ func expectSame(t *testing.T, n, with *running, hash message.Algorithm) {
 	}
 }
 
-// expectRecovered: the accounts of the relay and of the Syncer agree.
+// expectRecovered checks that the relay, the Syncer and the metrics all count the given number of fetched messages.
 func expectRecovered(t *testing.T, n *running, messages uint64) {
 	t.Helper()
 	s := n.Relay().Stats()[0]

@@ -7,7 +7,7 @@ import (
 
 // A program may start and close any number of hosts.
 func TestClosedHostsAreFreed(t *testing.T) {
-	const hosts, allowed = 40, 6000 // an option of libp2p.Transport would leave 12 kB
+	const hosts, maxBytes = 40, 6000 // passing an option to libp2p.Transport would leak 12 kB per host
 
 	// The runtime keeps memory for each processor. With 128 of them, that looks like 5 kB for each host.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -28,7 +28,7 @@ func TestClosedHostsAreFreed(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	before := liveAfter(3)
-	if each := (liveAfter(hosts) - before) / hosts; each > allowed {
-		t.Errorf("each closed host leaves %d bytes, want at most %d", each, allowed)
+	if each := (liveAfter(hosts) - before) / hosts; each > maxBytes {
+		t.Errorf("each closed host leaves %d bytes, want at most %d", each, maxBytes)
 	}
 }

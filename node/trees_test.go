@@ -16,7 +16,7 @@ import (
 // burst publishes messages at once, and returns their ids.
 func (s *station) burst(messages, size int) (ids []uint64) {
 	for range messages {
-		id, payload := lastOffered.Add(1), make([]byte, size)
+		id, payload := lastMessageID.Add(1), make([]byte, size)
 		binary.BigEndian.PutUint64(payload, id)
 		s.must(s.publish(&pb.WakuMessage{Payload: payload, ContentTopic: "/far/1/x/proto", Timestamp: proto.Int64(time.Now().UnixNano())}))
 		ids = append(ids, id)
@@ -24,8 +24,9 @@ func (s *station) burst(messages, size int) (ids []uint64) {
 	return ids
 }
 
-// A leaf has four neighbours on one link, of which the traffic takes 48 %. Their announcements overtake the
-// bursts that wait for that link. The leaf gets every message, and about one copy of each.
+// A leaf reaches four neighbours over one link, and the traffic uses 48 % of its bandwidth. The neighbours'
+// announcements overtake the bursts that are queued for the link. The leaf gets every message, and about one copy of
+// each.
 func TestTreesOnNarrowLink(t *testing.T) {
 	span := 90 * time.Second
 	if testing.Short() && !testutil.SlowEnabled() { // the race detector takes time for each byte
@@ -55,7 +56,7 @@ func TestTreesOnNarrowLink(t *testing.T) {
 				}
 				publisher.dial(forwarders...)
 				leaf.dialOver(c.mbit, forwarders...)
-				offer(2, 100, 3*time.Second, publisher) // the tree is learned
+				publishFor(2, 100, 3*time.Second, publisher) // lets the nodes build the tree
 				time.Sleep(time.Second)
 
 				before := leaf.node.Relay().Stats()[0].Received

@@ -21,8 +21,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// The first members of a mixedNetwork are hubs, which are connected to all others: more than a mesh
-// holds, so that they prune. The rest form a ring. Members with even numbers are Nodes, the others plain peers.
+// The first members of a mixedNetwork are hubs, which are connected to all others. That is more peers than a mesh
+// holds, so the hubs prune. The rest form a ring. Members with even numbers are Nodes, the others plain peers.
 const (
 	mixedSize = 12
 	mixedHubs = 3
@@ -37,8 +37,8 @@ type mixedNetwork struct {
 
 	mu      sync.Mutex
 	got     map[receipt]bool
-	lowest  map[peer.ID]float64 // score that a plain peer has given
-	reports [mixedSize]int      // of scores, by each plain peer
+	lowest  map[peer.ID]float64 // the lowest score that any plain peer has given the peer
+	reports [mixedSize]int      // how often each plain peer has reported its scores
 	pruned  map[peer.ID]int     // PRUNEs between the peer and plain ones
 }
 
@@ -55,7 +55,7 @@ type receipt struct {
 	message string
 }
 
-// messageName is how a payload begins.
+// messageName is the format of the start of each payload.
 const messageName = "message %04d"
 
 func (m *member) up() bool { return m.node != nil || m.plain != nil }
@@ -92,7 +92,7 @@ func newMixedNetwork(t *testing.T) *mixedNetwork {
 		n.topics = append(n.topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
 	}
 	for i := range n.members {
-		n.members[i].key, n.members[i].id = key(t)
+		n.members[i].key, n.members[i].id = newIdentity(t)
 	}
 	return n
 }
@@ -217,7 +217,7 @@ func (n *mixedNetwork) exchange(when string) {
 	}
 }
 
-// awaitScores waits until the plain peers have reported scores for a time.
+// awaitScores waits until each plain peer has made the score reports of a period d, one every 100 ms.
 func (n *mixedNetwork) awaitScores(d time.Duration) {
 	var before [mixedSize]int
 	n.locked(func() { before = n.reports })
@@ -244,9 +244,9 @@ func TestWakuNetwork(t *testing.T) {
 			n.exchange(fmt.Sprint("without ", restarting))
 			n.start(restarting...)
 			n.exchange(fmt.Sprint("after the return of ", restarting))
-			n.awaitScores(time.Second) // a heartbeat, in which they graft
+			n.awaitScores(time.Second) // one heartbeat, in which the restarted members graft
 		}
-		n.awaitScores(4 * time.Second) // a promise is broken at the first heartbeat after 3 s
+		n.awaitScores(4 * time.Second) // an unanswered IWANT is penalized at the first heartbeat after 3 s
 		n.locked(func() {
 			for i := 0; i < mixedSize; i += 2 {
 				id := n.members[i].id

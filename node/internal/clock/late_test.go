@@ -11,7 +11,7 @@ func TestLate(t *testing.T) {
 	const window = 20 * time.Second
 	queue := func(at time.Duration) time.Duration { return min(at/4, time.Minute) }
 	for name, c := range map[string]struct {
-		age  func(at time.Duration) time.Duration
+		age  func(at time.Duration) time.Duration // age of the message that arrives at this time
 		size int
 		span time.Duration
 		late bool

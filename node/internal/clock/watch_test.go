@@ -32,7 +32,7 @@ func TestSkewOf(t *testing.T) {
 	const m = time.Minute
 	for name, c := range map[string]struct {
 		ahead []time.Duration
-		want  time.Duration // 0: the clock is not wrong
+		want  time.Duration // 0 if the clock is not wrong
 	}{
 		"no answer":            {nil, 0},
 		"one peer":             {[]time.Duration{m}, 0},
@@ -51,14 +51,14 @@ func TestSkewOf(t *testing.T) {
 	}
 }
 
-// watched is a running Watch whose three peers all say that its clock is ahead.
-type watched struct {
+// testWatch is a running Watch. Its three simulated peers all say that its clock is off by the duration in ahead.
+type testWatch struct {
 	*Watch
 	ahead, asked atomic.Int64
 }
 
-func watch(t *testing.T) *watched {
-	w := &watched{Watch: New(testWindow, slog.New(slog.DiscardHandler))}
+func startWatch(t *testing.T) *testWatch {
+	w := &testWatch{Watch: New(testWindow, slog.New(slog.DiscardHandler))}
 	w.ahead.Store(int64(time.Minute))
 	go w.run(t.Context(), func(context.Context) Skew {
 		w.asked.Add(1)
@@ -69,8 +69,8 @@ func watch(t *testing.T) *watched {
 	return w
 }
 
-// see shows the watch a message that has just arrived. from is "" for the node's own.
-func (w *watched) see(t *testing.T, m *pb.WakuMessage, from string) {
+// observe passes m to the Watch as a new arrival. from is "" for the node's own message.
+func (w *testWatch) observe(t *testing.T, m *pb.WakuMessage, from string) {
 	t.Helper()
 	env, err := message.Seal(counters.Set{}, message.Format{}, "topic", m, counters.Site{})
 	if err != nil {
@@ -80,11 +80,11 @@ func (w *watched) see(t *testing.T, m *pb.WakuMessage, from string) {
 	w.Observe(env)
 }
 
-// refuse shows the watch a message that is a minute old in each of so many seconds.
-func (w *watched) refuse(t *testing.T, seconds int) {
+// observeLate passes the Watch one message per second, each a minute old and so outside the window.
+func (w *testWatch) observeLate(t *testing.T, seconds int) {
 	t.Helper()
 	for range seconds {
-		w.see(t, aheadBy(-time.Minute), "peer")
+		w.observe(t, aheadBy(-time.Minute), "peer")
 		time.Sleep(time.Second)
 	}
 	synctest.Wait()
@@ -93,25 +93,27 @@ func (w *watched) refuse(t *testing.T, seconds int) {
 func TestWatch(t *testing.T) {
 	ephemeral := func(m *pb.WakuMessage) *pb.WakuMessage { m.Ephemeral = proto.Bool(true); return m }
 	for name, c := range map[string]struct {
-		then  func(*testing.T, *watched)
+		then  func(*testing.T, *testWatch)
 		ready bool
 	}{
-		"refusals go on":           {func(t *testing.T, w *watched) { w.refuse(t, 300) }, false},
-		"a message in time":        {func(t *testing.T, w *watched) { w.see(t, aheadBy(0), "peer") }, true},
-		"its own message":          {func(t *testing.T, w *watched) { w.see(t, aheadBy(0), "") }, false},
-		"an ephemeral message":     {func(t *testing.T, w *watched) { w.see(t, ephemeral(aheadBy(0)), "peer") }, false},
-		"the clock is set":         {func(_ *testing.T, w *watched) { w.ahead.Store(0); time.Sleep(7 * time.Second) }, true},
-		"no traffic for a while":   {func(*testing.T, *watched) { time.Sleep(50 * time.Second) }, false},
-		"no traffic for over 60 s": {func(*testing.T, *watched) { time.Sleep(61 * time.Second) }, true},
+		"refusals go on":    {func(t *testing.T, w *testWatch) { w.observeLate(t, 300) }, false},
+		"a message in time": {func(t *testing.T, w *testWatch) { w.observe(t, aheadBy(0), "peer") }, true},
+		"its own message":   {func(t *testing.T, w *testWatch) { w.observe(t, aheadBy(0), "") }, false},
+		"an ephemeral message": {
+			func(t *testing.T, w *testWatch) { w.observe(t, ephemeral(aheadBy(0)), "peer") }, false,
+		},
+		"the clock is set":         {func(_ *testing.T, w *testWatch) { w.ahead.Store(0); time.Sleep(7 * time.Second) }, true},
+		"no traffic for a while":   {func(*testing.T, *testWatch) { time.Sleep(50 * time.Second) }, false},
+		"no traffic for over 60 s": {func(*testing.T, *testWatch) { time.Sleep(61 * time.Second) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := watch(t)
-				w.refuse(t, 9)
+				w := startWatch(t)
+				w.observeLate(t, 9)
 				if err := w.Ready(); err != nil {
 					t.Errorf("after 9 s: %v", err)
 				}
-				w.refuse(t, 2)
+				w.observeLate(t, 2)
 				if err := w.Ready(); err == nil || !strings.Contains(err.Error(), "1m0s ahead of 3 of 3 peers") {
 					t.Errorf("after 11 s: got error %v, want the offset", err)
 				}
@@ -119,23 +121,23 @@ func TestWatch(t *testing.T) {
 				if err := w.Ready(); (err == nil) != c.ready {
 					t.Errorf("got error %v, want ready: %v", err, c.ready)
 				}
-				defer time.Sleep(time.Second) // for an open question
+				defer time.Sleep(time.Second) // lets a pending query of the peers finish
 			})
 		})
 	}
 }
 
 func TestWatchAsksOnlyIfAllIsRefused(t *testing.T) {
-	for name, each := range map[string]func(*testing.T, *watched){
-		"some in time": func(t *testing.T, w *watched) { w.refuse(t, 8); w.see(t, aheadBy(0), "peer") },
-		"own":          func(t *testing.T, w *watched) { w.see(t, aheadBy(-time.Minute), "") },
-		"no timestamp": func(t *testing.T, w *watched) { w.see(t, &pb.WakuMessage{ContentTopic: "/a"}, "peer") },
-		"ephemeral": func(t *testing.T, w *watched) {
-			w.see(t, &pb.WakuMessage{ContentTopic: "/a", Timestamp: proto.Int64(1), Ephemeral: proto.Bool(true)}, "peer")
+	for name, each := range map[string]func(*testing.T, *testWatch){
+		"some in time": func(t *testing.T, w *testWatch) { w.observeLate(t, 8); w.observe(t, aheadBy(0), "peer") },
+		"own":          func(t *testing.T, w *testWatch) { w.observe(t, aheadBy(-time.Minute), "") },
+		"no timestamp": func(t *testing.T, w *testWatch) { w.observe(t, &pb.WakuMessage{ContentTopic: "/a"}, "peer") },
+		"ephemeral": func(t *testing.T, w *testWatch) {
+			w.observe(t, &pb.WakuMessage{ContentTopic: "/a", Timestamp: proto.Int64(1), Ephemeral: proto.Bool(true)}, "peer")
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := watch(t)
+			w := startWatch(t)
 			for range 30 {
 				each(t, w)
 				time.Sleep(time.Second)
@@ -147,11 +149,11 @@ func TestWatchAsksOnlyIfAllIsRefused(t *testing.T) {
 	}
 }
 
-// Peers are told the time of the node's own messages for as long as it publishes.
+// While the node publishes, the time that it reports to peers follows the timestamps of its own messages.
 func TestPeerTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := watch(t)
-		w.see(t, aheadBy(-time.Hour), "")
+		w := startWatch(t)
+		w.observe(t, aheadBy(-time.Hour), "")
 		for _, want := range []time.Duration{-time.Hour, 0} {
 			if got := time.Until(w.PeerTime()); got != want {
 				t.Errorf("ahead by %v, want %v", got, want)
@@ -161,7 +163,7 @@ func TestPeerTime(t *testing.T) {
 	})
 }
 
-// A peer that answers late has not a wrong clock, and one that does not answer is not waited for.
+// A slow answer is not mistaken for a wrong clock, and Ask does not wait for a silent peer once ctx has ended.
 func TestAsk(t *testing.T) {
 	a, b, w := p2ptest.Host(t), p2ptest.Host(t), New(testWindow, slog.New(slog.DiscardHandler))
 	b.SetStreamHandler(Protocol, w.TellTime)

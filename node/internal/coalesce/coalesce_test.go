@@ -18,20 +18,20 @@ import (
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 )
 
-const frame = 64 << 10
+const frameSize = 64 << 10
 
 var protocols = map[string]func(crypto.PrivKey) (sec.SecureTransport, error){
 	"tls":   func(key crypto.PrivKey) (sec.SecureTransport, error) { return libp2ptls.New(libp2ptls.ID, key, nil) },
 	"noise": func(key crypto.PrivKey) (sec.SecureTransport, error) { return noise.New(noise.ID, key, nil) },
 }
 
-// counted is a connection that counts its writes.
-type counted struct {
+// countingConn counts its writes.
+type countingConn struct {
 	net.Conn
 	writes atomic.Int64
 }
 
-func (c *counted) Write(b []byte) (int, error) {
+func (c *countingConn) Write(b []byte) (int, error) {
 	c.writes.Add(1)
 	return c.Conn.Write(b)
 }
@@ -44,7 +44,7 @@ func must[T any](v T, err error) T {
 }
 
 // eachProtocol runs a test on a connection that coalesces, to a peer that does not.
-func eachProtocol(t *testing.T, test func(t *testing.T, ours, theirs net.Conn, below *counted)) {
+func eachProtocol(t *testing.T, test func(t *testing.T, ours, theirs net.Conn, raw *countingConn)) {
 	for name, construct := range protocols {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -55,40 +55,40 @@ func eachProtocol(t *testing.T, test func(t *testing.T, ours, theirs net.Conn, b
 				a, b := net.Pipe()
 				defer a.Close()
 				defer b.Close()
-				below, theirKey, accepted := &counted{Conn: a}, key(), make(chan sec.SecureConn)
+				raw, theirKey, accepted := &countingConn{Conn: a}, key(), make(chan sec.SecureConn)
 				go func() { accepted <- must(must(construct(theirKey)).SecureInbound(t.Context(), b, "")) }()
-				ours := must(Transport{must(construct(key()))}.SecureOutbound(t.Context(), below, must(peer.IDFromPrivateKey(theirKey))))
-				test(t, ours, <-accepted, below)
+				ours := must(Transport{must(construct(key()))}.SecureOutbound(t.Context(), raw, must(peer.IDFromPrivateKey(theirKey))))
+				test(t, ours, <-accepted, raw)
 			})
 		})
 	}
 }
 
 func TestOneWriteForEachFrame(t *testing.T) {
-	eachProtocol(t, func(t *testing.T, ours, theirs net.Conn, below *counted) {
+	eachProtocol(t, func(t *testing.T, ours, theirs net.Conn, raw *countingConn) {
 		for _, size := range []int{
-			frame, frame, frame, 1, singleRecordBytes, singleRecordBytes + 1, 3 * maxBatchBytes, frame,
+			frameSize, frameSize, frameSize, 1, singleRecordBytes, singleRecordBytes + 1, 3 * maxBatchBytes, frameSize,
 		} {
 			sent, received := make([]byte, size), make(chan []byte)
 			_, _ = rand.Read(sent)
 			go func() { received <- must(io.ReadAll(io.LimitReader(theirs, int64(size)))) }()
-			before := below.writes.Load()
+			before := raw.writes.Load()
 			if n, err := ours.Write(sent); n != size || err != nil || !bytes.Equal(<-received, sent) {
 				t.Fatalf("wrote %d of %d bytes, %v, or others arrived", n, size, err)
 			}
-			if writes, most := below.writes.Load()-before, int64(1+size/maxBatchBytes); writes > most {
+			if writes, most := raw.writes.Load()-before, int64(1+size/maxBatchBytes); writes > most {
 				t.Errorf("%d writes for %d bytes, want at most %d", writes, size, most)
 			}
 		}
 	})
 }
 
-// TestFailedWrite: the records of a failed write are lost, so no later record may be sent.
+// The encrypted records of a failed write are lost, so no later record may be sent.
 func TestFailedWrite(t *testing.T) {
-	eachProtocol(t, func(t *testing.T, ours, theirs net.Conn, _ *counted) {
+	eachProtocol(t, func(t *testing.T, ours, theirs net.Conn, _ *countingConn) {
 		_ = ours.SetWriteDeadline(time.Now().Add(time.Second))
 		var timeout net.Error
-		if _, err := ours.Write(make([]byte, frame)); !errors.As(err, &timeout) || !timeout.Timeout() {
+		if _, err := ours.Write(make([]byte, frameSize)); !errors.As(err, &timeout) || !timeout.Timeout() {
 			t.Fatalf("write to a peer that does not read: %v", err)
 		}
 		_ = ours.SetWriteDeadline(time.Time{})
@@ -100,10 +100,10 @@ func TestFailedWrite(t *testing.T) {
 }
 
 func TestCloseEndsWrite(t *testing.T) {
-	eachProtocol(t, func(t *testing.T, ours, _ net.Conn, _ *counted) {
+	eachProtocol(t, func(t *testing.T, ours, _ net.Conn, _ *countingConn) {
 		failed := make(chan error)
 		go func() {
-			_, err := ours.Write(make([]byte, frame))
+			_, err := ours.Write(make([]byte, frameSize))
 			failed <- err
 		}()
 		synctest.Wait()

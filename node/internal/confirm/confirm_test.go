@@ -25,22 +25,22 @@ func TestMain(m *testing.M) { p2ptest.Main(m) }
 
 const topic = "orders"
 
-// hub is the archive and the inbox behind a Server.
-type hub struct {
+// fakeNode is the archive and the inbox behind a Server.
+type fakeNode struct {
 	mu       sync.Mutex
-	stored   map[message.Key]string // topics
+	stored   map[message.Key]string // the topic of each stored message
 	accepted bool                   // the inbox has every message
-	unsynced error
+	fsyncErr error
 	unskips  int
 }
 
-func (h *hub) locked(do func()) {
+func (h *fakeNode) locked(do func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	do()
 }
 
-func (h *hub) Missing(_ context.Context, keys []message.Key) (missing []int, _ error) {
+func (h *fakeNode) Missing(_ context.Context, keys []message.Key) (missing []int, _ error) {
 	h.locked(func() {
 		for i := 0; i < len(keys) && !h.accepted; i++ {
 			missing = append(missing, i)
@@ -49,9 +49,9 @@ func (h *hub) Missing(_ context.Context, keys []message.Key) (missing []int, _ e
 	return missing, nil
 }
 
-func (h *hub) Unskip(string, message.Key) { h.locked(func() { h.unskips++ }) }
+func (h *fakeNode) Unskip(string, message.Key) { h.locked(func() { h.unskips++ }) }
 
-func (h *hub) archive() Archive {
+func (h *fakeNode) archive() Archive {
 	return Archive{
 		Topics: func() []string { return []string{topic} },
 		TopicOf: func(k message.Key) (topic string, ok bool) {
@@ -69,7 +69,7 @@ func (h *hub) archive() Archive {
 		},
 		Flush: func(context.Context) error { return nil },
 		Fsync: func(context.Context) (err error) {
-			h.locked(func() { err = h.unsynced })
+			h.locked(func() { err = h.fsyncErr })
 			return err
 		},
 		Ready: func() error { return nil },
@@ -77,7 +77,7 @@ func (h *hub) archive() Archive {
 }
 
 // serve runs a Server for messages of up to 1 KiB, and returns a Client that is connected to it.
-func (h *hub) serve(t *testing.T) *Client {
+func (h *fakeNode) serve(t *testing.T) *Client {
 	t.Helper()
 	h.stored = make(map[message.Key]string)
 	sender, server := p2ptest.Host(t), p2ptest.Host(t)
@@ -112,22 +112,24 @@ func keyOf(env *message.Envelope) message.Key {
 func TestHandOver(t *testing.T) {
 	future := new(time.Now().Add(time.Hour).UnixNano())
 	for name, c := range map[string]struct {
-		hub     *hub
-		env     *message.Envelope
-		want    string // in the error; "": confirmed
-		refused bool   // the error concerns this message alone
+		fakeNode *fakeNode
+		env      *message.Envelope
+		want     string // part of the error; "" if the message is confirmed
+		refused  bool   // the error concerns this message alone
 	}{
-		"stored": {new(hub), seal(t, topic, &pb.WakuMessage{}), "", false},
+		"stored": {new(fakeNode), seal(t, topic, &pb.WakuMessage{}), "", false},
 		"future": {
-			new(hub), seal(t, topic, &pb.WakuMessage{Timestamp: future}), errFutureTimestamp.Error(), true,
+			new(fakeNode), seal(t, topic, &pb.WakuMessage{Timestamp: future}), errFutureTimestamp.Error(), true,
 		},
-		"future and accepted": {&hub{accepted: true}, seal(t, topic, &pb.WakuMessage{Timestamp: future}), "", false},
-		"ephemeral":           {new(hub), seal(t, topic, &pb.WakuMessage{Ephemeral: new(true)}), "it is ephemeral", true},
-		"topic not joined":    {new(hub), seal(t, "other", &pb.WakuMessage{}), "has not kept it", true},
-		"fsync fails":         {&hub{unsynced: io.ErrShortWrite}, seal(t, topic, &pb.WakuMessage{}), "cannot store", false},
+		"future and accepted": {
+			&fakeNode{accepted: true}, seal(t, topic, &pb.WakuMessage{Timestamp: future}), "", false,
+		},
+		"ephemeral":        {new(fakeNode), seal(t, topic, &pb.WakuMessage{Ephemeral: new(true)}), "it is ephemeral", true},
+		"topic not joined": {new(fakeNode), seal(t, "other", &pb.WakuMessage{}), "has not kept it", true},
+		"fsync fails":      {&fakeNode{fsyncErr: io.ErrShortWrite}, seal(t, topic, &pb.WakuMessage{}), "cannot store", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client := c.hub.serve(t)
+			client := c.fakeNode.serve(t)
 			stored, err := client.Resend(t.Context(), []*message.Envelope{c.env})
 			held, _ := client.Held(t.Context(), []message.Key{keyOf(c.env)})
 			if stored[0] != (c.want == "") || held[0] != stored[0] {
@@ -141,7 +143,7 @@ func TestHandOver(t *testing.T) {
 }
 
 func TestMessageThatIsStoredAlreadyIsUnskipped(t *testing.T) {
-	h, env := new(hub), seal(t, topic, &pb.WakuMessage{})
+	h, env := new(fakeNode), seal(t, topic, &pb.WakuMessage{})
 	if _, err := h.serve(t).Resend(t.Context(), []*message.Envelope{env, env}); err != nil {
 		t.Fatal(err)
 	}
@@ -152,9 +154,9 @@ func TestMessageThatIsStoredAlreadyIsUnskipped(t *testing.T) {
 	})
 }
 
-// Releases confirm to each other, so these bytes never change. A request outside the protocol ends its stream.
+// Different releases confirm to each other, so the wire format must never change. A malformed request ends its stream.
 func TestBytes(t *testing.T) {
-	h, env := new(hub), seal(t, topic, &pb.WakuMessage{Timestamp: new(int64(258))})
+	h, env := new(fakeNode), seal(t, topic, &pb.WakuMessage{Timestamp: new(int64(258))})
 	c, hash := h.serve(t), keyOf(env).Hash
 	for _, x := range []struct{ request, answer string }{
 		{"\x02\x01\x06orders" + string([]byte{byte(len(env.Bytes()))}) + string(env.Bytes()), "\x00\x01"},
@@ -180,7 +182,7 @@ func TestBytes(t *testing.T) {
 
 func TestOversizedMessageIsRefusedAlone(t *testing.T) {
 	envs := []*message.Envelope{seal(t, topic, &pb.WakuMessage{Payload: make([]byte, 2<<10)}), seal(t, topic, &pb.WakuMessage{})}
-	stored, err := new(hub).serve(t).Resend(t.Context(), envs)
+	stored, err := new(fakeNode).serve(t).Resend(t.Context(), envs)
 	if stored[0] || !stored[1] || !errors.Is(err, delivery.ErrRefused) {
 		t.Errorf("got %v, %v, want only the second message stored", stored, err)
 	}

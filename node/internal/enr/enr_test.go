@@ -26,7 +26,7 @@ const (
 	exampleRecord = "enr:-IS4QHCYrYZbAKWCBRlAy5zzaDZXJBGkcnh4MHcBFZntXNFrdvJjX04jRzjzCBOonrkTfj499SZuOh8R33Ls8RRcy5wBgmlkgnY0gmlwhH8AAAGJc2VjcDI1NmsxoQPKY0yuDUmstAHYpMa2_oxVtw0RW_QAdpzBQA8yWM0xOIN1ZHCCdl8"
 )
 
-func key() *secp256k1.PrivateKey { return secp256k1.PrivKeyFromBytes(unhex(exampleKey)) }
+func privateKey() *secp256k1.PrivateKey { return secp256k1.PrivKeyFromBytes(unhex(exampleKey)) }
 
 func unhex(s string) []byte {
 	b, _ := hex.DecodeString(s)
@@ -57,20 +57,21 @@ func split(t rapid.TB, b []byte, wantList bool) (item, rest []byte) {
 	if first < 0x80 {
 		return b[:1], b[1:]
 	}
-	size, start, least := first&0x3f, 1, 0
+	size, start, minSize := first&0x3f, 1, 0
 	switch size {
 	case 56:
-		size, start, least = int(b[1]), 2, 56
+		size, start, minSize = int(b[1]), 2, 56
 	case 57:
-		size, start, least = int(b[1])<<8|int(b[2]), 3, 256
+		size, start, minSize = int(b[1])<<8|int(b[2]), 3, 256
 	}
-	if size < least || first == 0x81 && b[1] < 0x80 {
+	if size < minSize || first == 0x81 && b[1] < 0x80 {
 		t.Fatalf("item %x is not canonical", b)
 	}
 	return b[start : start+size], b[start+size:]
 }
 
-// decode checks a record as a peer does, and returns its size and its values in hex, with "seq".
+// decode verifies a record as a peer does. It returns the record's values in hex, with the sequence number under "seq",
+// and the record's size.
 func decode(t rapid.TB, text string) (values map[string]string, size int) {
 	t.Helper()
 	encoded, ok := strings.CutPrefix(text, "enr:")
@@ -113,9 +114,9 @@ func decode(t rapid.TB, text string) (values map[string]string, size int) {
 }
 
 func TestPublishedExample(t *testing.T) {
-	p := identityPairs(key())
+	p := identityPairs(privateKey())
 	p["ip"], p["udp"] = []byte{127, 0, 0, 1}, uintBytes(30303)
-	if got := p.sign(key(), 1); got != exampleRecord {
+	if got := p.sign(privateKey(), 1); got != exampleRecord {
 		t.Errorf("got  %s\nwant %s", got, exampleRecord)
 	}
 	got, _ := decode(t, exampleRecord)
@@ -165,7 +166,7 @@ func TestSign(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			text, omitted, err := Sign((*crypto.Secp256k1PrivateKey)(key()), tt.record)
+			text, omitted, err := Sign((*crypto.Secp256k1PrivateKey)(privateKey()), tt.record)
 			if err != nil || !slices.EqualFunc(omitted, tt.omitted, multiaddr.Multiaddr.Equal) {
 				t.Fatalf("omitted %v, error %v; want %v", omitted, err, tt.omitted)
 			}
@@ -178,14 +179,14 @@ func TestSign(t *testing.T) {
 	}
 }
 
-// Each address is in the record or reported, and none is left out that had room.
+// Each address is either in the record or reported as omitted, and none is omitted that would have fitted.
 func TestSize(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Record{Seq: rapid.Uint64().Draw(t, "seq"), Shards: firstShards(rapid.IntRange(0, 70).Draw(t, "shards"))}
 		for i, n := range rapid.SliceOfN(rapid.IntRange(1, 250), 0, 12).Draw(t, "names") {
 			r.Addrs = append(r.Addrs, multiaddr.StringCast(fmt.Sprintf("/dns4/%s/tcp/%d/wss", strings.Repeat("x", n), i)))
 		}
-		text, omitted, err := Sign((*crypto.Secp256k1PrivateKey)(key()), r)
+		text, omitted, err := Sign((*crypto.Secp256k1PrivateKey)(privateKey()), r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +199,7 @@ func TestSize(t *testing.T) {
 			if in == slices.ContainsFunc(omitted, a.Equal) {
 				t.Fatalf("%s: in the record: %v; omitted: %v", a, in, omitted)
 			}
-			const overhead = 2 + 11 + 2 + 1 // its length, the key, and the headers of value and record
+			const overhead = 2 + 11 + 2 + 1 // the address's length, the key, and the value's and record's headers
 			if !in && size+len(a.Bytes())+overhead <= 300 {
 				t.Fatalf("%s is left out of a record of %d bytes", a, size)
 			}
@@ -214,7 +215,7 @@ func TestSignRefuses(t *testing.T) {
 	if _, _, err := Sign(ed, Record{}); !errors.Is(err, ErrKeyType) {
 		t.Errorf("Ed25519 key: %v, want ErrKeyType", err)
 	}
-	if _, _, err := Sign((*crypto.Secp256k1PrivateKey)(key()), Record{Shards: []uint16{1024}}); err == nil {
+	if _, _, err := Sign((*crypto.Secp256k1PrivateKey)(privateKey()), Record{Shards: []uint16{1024}}); err == nil {
 		t.Error("shard 1024 is accepted")
 	}
 }

@@ -25,8 +25,8 @@ func random(n int) []byte {
 	return b
 }
 
-// exchange sends a request on a new stream and returns how long it took to arrive.
-func exchange(t *testing.T, from, to network.MuxedConn) time.Duration {
+// pingDelay sends "ping" on a new stream and returns how long it took to arrive.
+func pingDelay(t *testing.T, from, to network.MuxedConn) time.Duration {
 	t.Helper()
 	start := time.Now()
 	s := open(t, from)
@@ -38,21 +38,21 @@ func exchange(t *testing.T, from, to network.MuxedConn) time.Duration {
 
 func TestSlowReader(t *testing.T) {
 	bubble(t, "delays nobody while its buffer has room", func(t *testing.T) {
-		a, b := pair(t, new(ledger))
+		a, b := connPair(t, new(fakeScope))
 		data := random(4 << 20)
 		s := open(t, a)
 		write(t, s, data)
 		s.Close()
 		slow := accept(t, b)
-		if took := exchange(t, a, b); took != 0 {
+		if took := pingDelay(t, a, b); took != 0 {
 			t.Errorf("another stream waited %v", took)
 		}
 		time.Sleep(time.Hour)
 		wantRest(t, slow, string(data))
 	})
 	bubble(t, "at 100 kB/s gets a burst of several buffers whole", func(t *testing.T) {
-		l := new(ledger)
-		a, b := pair(t, l)
+		l := new(fakeScope)
+		a, b := connPair(t, l)
 		data := random(12 << 20)
 		s := open(t, a)
 		go func() {
@@ -71,10 +71,10 @@ func TestSlowReader(t *testing.T) {
 			t.Errorf("%d bytes are buffered, and were at most %d", now, peak)
 		}
 	})
-	for name, sip := range map[string]int{"that has stopped is reset": 0, "that trickles is reset": 4 << 10} {
+	for name, readSize := range map[string]int{"that has stopped is reset": 0, "that trickles is reset": 4 << 10} {
 		bubble(t, name, func(t *testing.T) {
-			l := new(ledger)
-			a, b := pair(t, l)
+			l := new(fakeScope)
+			a, b := connPair(t, l)
 			s := open(t, a)
 			slow := accept(t, b)
 			failed := make(chan error)
@@ -83,13 +83,13 @@ func TestSlowReader(t *testing.T) {
 				failed <- err
 			}()
 			go func() {
-				for err := error(nil); err == nil; _, err = slow.Read(make([]byte, sip)) {
+				for err := error(nil); err == nil; _, err = slow.Read(make([]byte, readSize)) {
 					time.Sleep(100 * time.Millisecond)
 				}
 				failed <- nil
 			}()
 			synctest.Wait()
-			if took := exchange(t, a, b); took != 2*time.Second {
+			if took := pingDelay(t, a, b); took != 2*time.Second {
 				t.Errorf("another stream waited %v, want 2s", took)
 			}
 			wantReset(t, slow)
@@ -112,8 +112,8 @@ func TestMemoryLimits(t *testing.T) {
 		"of the scope":      {fixedMemory + 96<<10, 96 << 10, []int{64 << 10, 32 << 10}},
 	} {
 		bubble(t, name+" costs the fullest stream", func(t *testing.T) {
-			l := &ledger{limit: tt.scope}
-			a, b := pair(t, l)
+			l := &fakeScope{limit: tt.scope}
+			a, b := connPair(t, l)
 			var unread []network.MuxedStream
 			for _, size := range tt.sizes {
 				s := open(t, a)
@@ -121,7 +121,7 @@ func TestMemoryLimits(t *testing.T) {
 				s.Close()
 				unread = append(unread, accept(t, b))
 			}
-			exchange(t, a, b)
+			pingDelay(t, a, b)
 			wantReset(t, unread[0])
 			for i, s := range unread[1:] {
 				if n, err := io.Copy(io.Discard, s); int(n) != tt.sizes[i+1] || err != nil {
@@ -134,7 +134,7 @@ func TestMemoryLimits(t *testing.T) {
 		})
 	}
 	bubble(t, "no memory for a stream", func(t *testing.T) {
-		c, p := withRawPeer(t, &ledger{limit: fixedMemory})
+		c, p := withRawPeer(t, &fakeScope{limit: fixedMemory})
 		s := open(t, c)
 		p.send("01 01 61")
 		p.expect("00 00  06 00")
@@ -144,7 +144,7 @@ func TestMemoryLimits(t *testing.T) {
 	})
 	t.Run("no memory for a connection", func(t *testing.T) {
 		a, _ := net.Pipe()
-		if _, err := (Transport{}).NewConn(a, true, &ledger{limit: 1}); !errors.Is(err, network.ErrResourceLimitExceeded) {
+		if _, err := (Transport{}).NewConn(a, true, &fakeScope{limit: 1}); !errors.Is(err, network.ErrResourceLimitExceeded) {
 			t.Errorf("NewConn: %v", err)
 		}
 	})
@@ -152,33 +152,33 @@ func TestMemoryLimits(t *testing.T) {
 
 func TestWriting(t *testing.T) {
 	bubble(t, "streams take turns", func(t *testing.T) {
-		c, p := deafPeer(t, new(ledger))
+		c, p := withStalledPeer(t, new(fakeScope))
 		go open(t, c).Write(make([]byte, 1<<20))
 		synctest.Wait()
 		go open(t, c).Write([]byte("urgent"))
 		synctest.Wait()
-		go p.listen()
+		go p.readLoop()
 		if at := bytes.Index(p.take(), []byte("urgent")); at < 0 || at > 64<<10 {
 			t.Errorf("the short write is at byte %d", at)
 		}
 	})
 	bubble(t, "a deadline ends a Write after exactly the bytes that it reports", func(t *testing.T) {
 		x, y := net.Pipe()
-		s := open(t, multiplex(t, x, new(ledger)))
+		s := open(t, multiplex(t, x, new(fakeScope)))
 		s.SetWriteDeadline(time.Now().Add(time.Second))
 		data := random(1 << 20)
 		n, err := s.Write(data)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("Write: %d, %v", n, err)
 		}
-		receiver := multiplex(t, y, new(ledger))
+		receiver := multiplex(t, y, new(fakeScope))
 		s.SetWriteDeadline(time.Time{})
 		write(t, s, data[n:])
 		s.Close()
 		wantRest(t, accept(t, receiver), string(data))
 	})
 	bubble(t, "a Write that has timed out no longer reads its buffer", func(t *testing.T) {
-		c, p := deafPeer(t, new(ledger))
+		c, p := withStalledPeer(t, new(fakeScope))
 		p.send("00 00") // the peer opens the stream, so the connection's first write has data
 		s := accept(t, c)
 		s.SetWriteDeadline(time.Now().Add(time.Second))
@@ -189,14 +189,14 @@ func TestWriting(t *testing.T) {
 			t.Fatalf("Write: %d, %v; want a timeout after some bytes", n, err)
 		}
 		copy(buffer, bytes.Repeat(reused, len(buffer)))
-		go p.listen()
+		go p.readLoop()
 		sent := p.take()
 		if bytes.Count(sent, original) != n || bytes.Contains(sent, reused) {
 			t.Errorf("Write reported %d bytes, but sent %d, and %d of the reused buffer", n, bytes.Count(sent, original), bytes.Count(sent, reused))
 		}
 	})
 	bubble(t, "concurrent Writes do not mix", func(t *testing.T) {
-		a, b := pair(t, new(ledger))
+		a, b := connPair(t, new(fakeScope))
 		s := open(t, a)
 		const size = 100_000
 		var writers sync.WaitGroup
@@ -213,7 +213,7 @@ func TestWriting(t *testing.T) {
 		writers.Wait()
 	})
 	bubble(t, "a peer that reads nothing loses the connection", func(t *testing.T) {
-		c, _ := deafPeer(t, new(ledger))
+		c, _ := withStalledPeer(t, new(fakeScope))
 		start := time.Now()
 		_, err := open(t, c).Write(make([]byte, 1<<20))
 		if !errors.Is(err, network.ErrReset) || time.Since(start) != 30*time.Second || !c.IsClosed() {
@@ -221,12 +221,12 @@ func TestWriting(t *testing.T) {
 		}
 	})
 	bubble(t, "Close sends what was written", func(t *testing.T) {
-		c, p := deafPeer(t, new(ledger))
+		c, p := withStalledPeer(t, new(fakeScope))
 		p.send("00 00")
 		s := accept(t, c)
 		write(t, s, []byte("bye"))
 		s.Close()
-		time.AfterFunc(10*time.Millisecond, p.listen)
+		time.AfterFunc(10*time.Millisecond, p.readLoop)
 		c.Close()
 		p.expect("01 03 627965  03 00")
 	})
@@ -245,7 +245,7 @@ func TestBlockedCallsEnd(t *testing.T) {
 		"the peer's exit":  {func(_ network.MuxedConn, _ network.MuxedStream, p *rawPeer) { p.Close() }, network.ErrReset},
 	} {
 		bubble(t, name, func(t *testing.T) {
-			c, p := deafPeer(t, new(ledger))
+			c, p := withStalledPeer(t, new(fakeScope))
 			s := open(t, c)
 			calls := []func([]byte) (int, error){s.Read, s.Write, s.Write}
 			errs := make(chan error, len(calls))

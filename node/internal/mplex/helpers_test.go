@@ -20,18 +20,18 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/libp2p/go-libp2p/p2p/muxer/testsuite.GoServe.func1"))
 }
 
-// A ledger is a peer's scope, and its only span.
-type ledger struct {
+// A fakeScope is a peer's resource scope that tracks reserved memory. It also serves as its own span.
+type fakeScope struct {
 	network.NullScope
-	limit int // 0: none
+	limit int // in bytes; 0 means no limit
 
 	mu         sync.Mutex
 	used, peak int
 }
 
-func (l *ledger) BeginSpan() (network.ResourceScopeSpan, error) { return l, nil }
+func (l *fakeScope) BeginSpan() (network.ResourceScopeSpan, error) { return l, nil }
 
-func (l *ledger) ReserveMemory(n int, _ uint8) error {
+func (l *fakeScope) ReserveMemory(n int, _ uint8) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.limit > 0 && l.used+n > l.limit {
@@ -42,7 +42,7 @@ func (l *ledger) ReserveMemory(n int, _ uint8) error {
 	return nil
 }
 
-func (l *ledger) ReleaseMemory(n int) {
+func (l *fakeScope) ReleaseMemory(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.used -= n; l.used < 0 {
@@ -50,7 +50,7 @@ func (l *ledger) ReleaseMemory(n int) {
 	}
 }
 
-func (l *ledger) Done() {
+func (l *fakeScope) Done() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.used = 0
@@ -59,13 +59,13 @@ func (l *ledger) Done() {
 const fixedMemory = readBufferSize + writeBufferSize
 
 // buffered returns the memory that streams hold now, and the most they have held.
-func (l *ledger) buffered() (now, peak int) {
+func (l *fakeScope) buffered() (now, peak int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.used - fixedMemory, l.peak - fixedMemory
 }
 
-func multiplex(t *testing.T, nc net.Conn, l *ledger) network.MuxedConn {
+func multiplex(t *testing.T, nc net.Conn, l *fakeScope) network.MuxedConn {
 	t.Helper()
 	c, err := Transport{}.NewConn(nc, false, l)
 	if err != nil {
@@ -80,10 +80,10 @@ func multiplex(t *testing.T, nc net.Conn, l *ledger) network.MuxedConn {
 	return c
 }
 
-// pair returns the two ends of a connection. The receiver reserves its memory in l.
-func pair(t *testing.T, l *ledger) (sender, receiver network.MuxedConn) {
+// connPair returns the two ends of a connection. The receiver reserves its memory in l.
+func connPair(t *testing.T, l *fakeScope) (sender, receiver network.MuxedConn) {
 	a, b := net.Pipe()
-	return multiplex(t, a, new(ledger)), multiplex(t, b, l)
+	return multiplex(t, a, new(fakeScope)), multiplex(t, b, l)
 }
 
 func open(t *testing.T, c network.MuxedConn) network.MuxedStream {
@@ -111,6 +111,7 @@ func write(t *testing.T, w io.Writer, b []byte) {
 	}
 }
 
+// wantRest reads r to its end and compares the data with want.
 func wantRest(t *testing.T, r io.Reader, want string) {
 	t.Helper()
 	if got, err := io.ReadAll(r); string(got) != want || err != nil {
@@ -125,7 +126,7 @@ func wantReset(t *testing.T, r io.Reader) {
 	}
 }
 
-// A rawPeer is the other end of a connection, as bytes. It runs in a synctest bubble.
+// A rawPeer is the remote end of a connection, which sends and receives raw bytes. It runs in a synctest bubble.
 type rawPeer struct {
 	net.Conn
 	t *testing.T
@@ -134,19 +135,19 @@ type rawPeer struct {
 	received bytes.Buffer
 }
 
-// deafPeer returns a connection to a peer that does not read.
-func deafPeer(t *testing.T, l *ledger) (network.MuxedConn, *rawPeer) {
+// withStalledPeer returns a connection to a peer that does not read until readLoop is called.
+func withStalledPeer(t *testing.T, l *fakeScope) (network.MuxedConn, *rawPeer) {
 	a, b := net.Pipe()
 	return multiplex(t, a, l), &rawPeer{Conn: b, t: t}
 }
 
-func withRawPeer(t *testing.T, l *ledger) (network.MuxedConn, *rawPeer) {
-	c, p := deafPeer(t, l)
-	go p.listen()
+func withRawPeer(t *testing.T, l *fakeScope) (network.MuxedConn, *rawPeer) {
+	c, p := withStalledPeer(t, l)
+	go p.readLoop()
 	return c, p
 }
 
-func (p *rawPeer) listen() {
+func (p *rawPeer) readLoop() {
 	for b := make([]byte, 4096); ; {
 		n, err := p.Read(b)
 		if err != nil {
@@ -180,7 +181,7 @@ func (p *rawPeer) take() []byte {
 	return bytes.Clone(p.received.Next(p.received.Len()))
 }
 
-// expect compares all that has arrived since the last call.
+// expect compares the bytes that have arrived since the last call with frames, given in hex.
 func (p *rawPeer) expect(frames string) {
 	p.t.Helper()
 	if got := p.take(); !bytes.Equal(got, unhex(frames)) {
@@ -188,6 +189,7 @@ func (p *rawPeer) expect(frames string) {
 	}
 }
 
+// bubble runs f as a subtest in a synctest bubble.
 func bubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }

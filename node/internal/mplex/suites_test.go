@@ -14,10 +14,10 @@ import (
 )
 
 func TestLibp2pSuite(t *testing.T) {
-	t.Setenv("CI", "true") // its timeouts are then ten times as long
+	t.Setenv("CI", "true") // makes the suite's timeouts ten times as long
 	for name, test := range mux.Subtests {
 		name = name[strings.LastIndex(name, ".")+1:]
-		if name == "SubtestStreamReset" { // it fails if a reset takes 50 ms; TestWire has the case
+		if name == "SubtestStreamReset" { // it fails if a reset takes 50 ms; TestWire covers resets
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +35,7 @@ type streamConn struct{ network.MuxedStream }
 func (streamConn) LocalAddr() net.Addr  { return nil }
 func (streamConn) RemoteAddr() net.Addr { return nil }
 
-// The Go project's suite for connections has the races between calls, deadlines and Close.
+// nettest.TestConn covers the races between calls, deadlines and Close.
 func TestStreamIsAConn(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		x, y := net.Pipe()

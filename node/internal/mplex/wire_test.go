@@ -16,7 +16,7 @@ import (
 // The opener's flags are 0 new, 2 data, 4 close and 6 reset; the other side's 1, 3 and 5.
 func TestWire(t *testing.T) {
 	bubble(t, "a stream of ours, half-closed", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		open(t, c)
 		s := open(t, c)
 		write(t, s, []byte("hi"))
@@ -29,7 +29,7 @@ func TestWire(t *testing.T) {
 		wantRest(t, s, "ok")
 	})
 	bubble(t, "a stream of the peer's, with a name and a long id, a byte at a time", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		for b := range strings.FieldsSeq("e0 12 03 33 30 30  e2 12 02 68 69  e4 12 00") { // id 300
 			p.send(b)
 		}
@@ -40,14 +40,14 @@ func TestWire(t *testing.T) {
 		p.expect("e112 c801" + strings.Repeat("00", 200) + "e312 00")
 	})
 	bubble(t, "both sides use one number", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		ours := open(t, c)
 		p.send("00 00  02 01 61  01 01 62  04 00  03 00")
 		wantRest(t, accept(t, c), "a")
 		wantRest(t, ours, "b")
 	})
 	bubble(t, "resets that we send", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		p.send("10 00  12 01 61")
 		theirs, ours := accept(t, c), open(t, c)
 		p.expect("00 00")
@@ -60,7 +60,7 @@ func TestWire(t *testing.T) {
 		wantReset(t, theirs)
 	})
 	bubble(t, "resets that we get", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		p.send("00 00")
 		streams := []network.MuxedStream{accept(t, c), open(t, c)}
 		p.send("02 01 61  06 00  05 00")
@@ -77,7 +77,7 @@ func TestWire(t *testing.T) {
 		p.expect("00 00")
 	})
 	bubble(t, "nothing is sent on streams that have ended or never were", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		p.send("00 00  04 00")
 		s := accept(t, c)
 		s.CloseWrite()
@@ -89,7 +89,7 @@ func TestWire(t *testing.T) {
 		}
 	})
 	bubble(t, "CloseRead discards and leaves writing open", func(t *testing.T) {
-		l := new(ledger)
+		l := new(fakeScope)
 		c, p := withRawPeer(t, l)
 		p.send("00 00  02 01 61")
 		s := accept(t, c)
@@ -103,7 +103,7 @@ func TestWire(t *testing.T) {
 		}
 	})
 	bubble(t, "only a closed stream is complete when the peer hangs up", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
+		c, p := withRawPeer(t, new(fakeScope))
 		p.send("00 00  08 00")
 		closed, cut := accept(t, c), accept(t, c)
 		p.send("02 01 61  04 00  0a 01 62")
@@ -113,7 +113,7 @@ func TestWire(t *testing.T) {
 		wantReset(t, cut)
 	})
 	bubble(t, "the largest frame takes memory as it arrives", func(t *testing.T) {
-		l := new(ledger)
+		l := new(fakeScope)
 		c, p := withRawPeer(t, l)
 		p.send("00 00  02 808040 78")
 		if now, _ := l.buffered(); now != blockSize {
@@ -135,7 +135,7 @@ func TestMalformedFrames(t *testing.T) {
 		"oversized name": {"08 818040", "above the limit"},
 	} {
 		bubble(t, name, func(t *testing.T) {
-			c, p := withRawPeer(t, new(ledger))
+			c, p := withRawPeer(t, new(fakeScope))
 			p.send("00 00")
 			s := accept(t, c)
 			p.send(tt.frames)
@@ -147,8 +147,8 @@ func TestMalformedFrames(t *testing.T) {
 	}
 }
 
-// opening returns frames that open the streams from first up to end.
-func opening(first, end int) (frames []byte) {
+// openFrames returns frames that open the streams first to end-1.
+func openFrames(first, end int) (frames []byte) {
 	for id := first; id < end; id++ {
 		frames = append(binary.AppendUvarint(frames, uint64(id)<<3), 0)
 	}
@@ -157,8 +157,8 @@ func opening(first, end int) (frames []byte) {
 
 func TestStreamLimits(t *testing.T) {
 	bubble(t, "the peer's", func(t *testing.T) {
-		c, p := withRawPeer(t, new(ledger))
-		write(t, p, opening(0, 1025))
+		c, p := withRawPeer(t, new(fakeScope))
+		write(t, p, openFrames(0, 1025))
 		p.expect("8540 00") // stream 1024
 		open(t, c)
 		p.expect("00 00")
@@ -170,7 +170,7 @@ func TestStreamLimits(t *testing.T) {
 		wantRest(t, accept(t, c), "a")
 	})
 	bubble(t, "ours", func(t *testing.T) {
-		c, _ := withRawPeer(t, new(ledger))
+		c, _ := withRawPeer(t, new(fakeScope))
 		var s network.MuxedStream
 		for range 1024 {
 			s = open(t, c)
@@ -182,14 +182,14 @@ func TestStreamLimits(t *testing.T) {
 		open(t, c)
 	})
 	bubble(t, "refusals that the peer does not read", func(t *testing.T) {
-		c, p := deafPeer(t, new(ledger))
-		if _, err := p.Write(opening(0, 30_000)); !errors.Is(err, io.ErrClosedPipe) || !c.IsClosed() {
+		c, p := withStalledPeer(t, new(fakeScope))
+		if _, err := p.Write(openFrames(0, 30_000)); !errors.Is(err, io.ErrClosedPipe) || !c.IsClosed() {
 			t.Errorf("the peer's Write: %v; want it to wait until the connection ends", err)
 		}
 	})
 }
 
-// FuzzReceive compares what streams deliver with a plain reading of the input.
+// FuzzReceive compares what the streams deliver with the result of interpret, a simple model of the protocol.
 func FuzzReceive(f *testing.F) {
 	for _, seed := range []string{
 		"00 00  02 02 6869  04 00", "00 01 61  08 00  0a 01 62  06 00  0c 00  0e 00", "01 01 61  03 00  02 01 62",
@@ -198,12 +198,12 @@ func FuzzReceive(f *testing.F) {
 		f.Add(unhex(seed), uint8(3))
 	}
 	f.Fuzz(func(t *testing.T, input []byte, piece uint8) {
-		if len(input) > 2000 { // too few for the limit on streams
+		if len(input) > 2000 { // shorter inputs cannot reach the limit on streams
 			return
 		}
 		want, valid := interpret(input)
 		synctest.Test(t, func(t *testing.T) {
-			l := new(ledger)
+			l := new(fakeScope)
 			c, p := withRawPeer(t, l)
 			ours := open(t, c)
 			for rest := input; len(rest) > 0; {
