@@ -70,7 +70,9 @@ func TestClockInNetworks(t *testing.T) {
 						}
 						o := options(shard0)
 						if i == 0 {
-							o.Archive, o.ArchiveWindow, o.Logger = "memory", testWindow, slog.New(log)
+							o.Archive = "memory"
+							o.ArchiveWindow = testWindow
+							o.Logger = slog.New(log)
 						}
 						n, err := New(o)
 						if err != nil {
@@ -137,7 +139,9 @@ func TestClockRecovers(t *testing.T) {
 		ctx := p2ptest.Deadline(t)
 		log := make(p2ptest.Log, 10_000)
 		o := options(shard0)
-		o.Archive, o.ArchiveWindow, o.Logger = "memory", testWindow, slog.New(log)
+		o.Archive = "memory"
+		o.ArchiveWindow = testWindow
+		o.Logger = slog.New(log)
 		store, err := New(o)
 		if err != nil {
 			t.Fatal(err)

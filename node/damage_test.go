@@ -52,7 +52,9 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 			seen, other := make(keyChan, 10*messages), make(keyChan, 10*messages)
 			committed := make(chan error, 10*messages)
 			o, peer := syncingOptions("sqlite:"+file), syncingOptions("memory")
-			o.Logger, o.Relay.Stages, peer.Relay.Stages = slog.New(log), []relay.Stage{seen.stage}, []relay.Stage{other.stage}
+			o.Logger = slog.New(log)
+			o.Relay.Stages = []relay.Stage{seen.stage}
+			peer.Relay.Stages = []relay.Stage{other.stage}
 			o.SyncOptions.Range = time.Nanosecond // so only the damage makes the node compare old messages again
 			o.Committed = func(_ int, _ time.Duration, err error) { committed <- err }
 			a, b := run(t, o), run(t, peer)

@@ -65,7 +65,9 @@ func TestFilter(t *testing.T) {
 				const n = 10
 				oa, ob := options(shard0, shard1), options(shard0, shard1)
 				oa.Relay.Path, ob.Relay.Path = path, path
-				ob.Archive, ob.Sync, ob.Filter = "memory", true, new(filter.Options)
+				ob.Archive = "memory"
+				ob.Sync = true
+				ob.Filter = new(filter.Options)
 				a, b := run(t, oa), run(t, ob)
 				connect(t, a, b, shard0, shard1)
 				light, got := newLight(t, b)
@@ -118,7 +120,10 @@ func TestFilterPushesCollidingMessages(t *testing.T) {
 	for name, archive := range map[string]string{"no archive": "", "archive": "memory"} {
 		t.Run(name, func(t *testing.T) {
 			o := options("/t", "/ta")
-			o.Relay.Hash, o.Relay.Path, o.Archive, o.Filter = message.WakuSHA256, relay.PathZerocopy, archive, new(filter.Options)
+			o.Relay.Hash = message.WakuSHA256
+			o.Relay.Path = relay.PathZerocopy
+			o.Archive = archive
+			o.Filter = new(filter.Options)
 			n := run(t, o)
 			pushed := make(chan *message.Envelope, 100)
 			light := newLightWith(t, n, filter.ClientOptions{

@@ -177,7 +177,9 @@ func (f faultyBackend) Insert(ctx context.Context, rows []archive.Row) ([]bool, 
 // faultyNode returns a node on shard0 that needs no peers and is not running yet, and its backend.
 func faultyNode(t *testing.T, o Options) (*Node, faultyBackend) {
 	t.Helper()
-	o.Archive, o.Relay.Topics, o.Relay.AllowNoPeers = "memory", []string{shard0}, true
+	o.Archive = "memory"
+	o.Relay.Topics = []string{shard0}
+	o.Relay.AllowNoPeers = true
 	n, err := New(o)
 	if err != nil {
 		t.Fatal(err)

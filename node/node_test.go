@@ -184,7 +184,9 @@ func TestFileThatIsNotTheNodesOwn(t *testing.T) {
 func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "archive.db")
 	o := options(shard0)
-	o.Archive, o.Sync, o.Relay.AllowNoPeers = "sqlite:"+file, true, true
+	o.Archive = "sqlite:" + file
+	o.Sync = true
+	o.Relay.AllowNoPeers = true
 	arrived := make(keyChan, 5)
 	o.Relay.Stages = []relay.Stage{arrived.stage}
 	n := run(t, o)
@@ -206,7 +208,9 @@ func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 // Messages that the retention deletes are also removed from the sync set.
 func TestRetention(t *testing.T) {
 	o := options(shard0)
-	o.Archive, o.Sync, o.Relay.AllowNoPeers = "sqlite::memory:", true, true
+	o.Archive = "sqlite::memory:"
+	o.Sync = true
+	o.Relay.AllowNoPeers = true
 	o.Retention.Count = 3
 	arrived := make(keyChan, 10)
 	o.Relay.Stages = []relay.Stage{arrived.stage}
@@ -226,7 +230,9 @@ func TestRetention(t *testing.T) {
 
 func TestArchiveWindow(t *testing.T) {
 	o := options(shard0)
-	o.Archive, o.Relay.AllowNoPeers, o.ArchiveWindow = "memory", true, time.Hour
+	o.Archive = "memory"
+	o.Relay.AllowNoPeers = true
+	o.ArchiveWindow = time.Hour
 	n := run(t, o)
 	publish(t, n, shard0, 0, 2) // with timestamps in 1970
 	n.stop(t)

@@ -92,7 +92,9 @@ func TestRecordFails(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.corpus")
 	o := Options{Record: corpus.Options{Path: path, MaxBytes: corpus.MinMaxBytes}}
 	seen := make(keyChan, 10)
-	o.Relay.Topics, o.Listen, o.Relay.Stages = []string{shard0}, []string{loopback}, []relay.Stage{seen.stage}
+	o.Relay.Topics = []string{shard0}
+	o.Listen = []string{loopback}
+	o.Relay.Stages = []relay.Stage{seen.stage}
 	a, b := run(t, options(shard0)), run(t, o)
 	connect(t, a, b, shard0)
 	if err := os.WriteFile(path+".1", []byte("not ours"), 0o600); err != nil { // makes the rotation fail

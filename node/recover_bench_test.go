@@ -67,7 +67,10 @@ func BenchmarkRecover(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			rounds, wire, received, more = rounds+r.Rounds, wire+int(r.BytesIn+r.BytesOut), received+r.Received, r.More
+			rounds += r.Rounds
+			wire += int(r.BytesIn + r.BytesOut)
+			received += r.Received
+			more = r.More
 		}
 		for range messages {
 			<-seen

@@ -58,7 +58,9 @@ func TestRestartPushesMissedMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBothNetworks(t, func(t *testing.T, o Options) {
 				a := run(t, o)
-				o.Archive, o.Backend, o.Filter = "", reusableBackend{Backend: archive.NewMemory()}.open, new(filter.Options)
+				o.Archive = ""
+				o.Backend = reusableBackend{Backend: archive.NewMemory()}.open
+				o.Filter = new(filter.Options)
 				b := run(t, o)
 				if restarted {
 					archiveOnly(t, b, aged(0, time.Hour))
@@ -97,7 +99,9 @@ func TestRestartKeepsLiveMessages(t *testing.T) {
 		}
 		o.Relay.Path = relay.PathZerocopy
 		a := run(t, o)
-		o.Archive, o.Backend, o.Filter = "", reusableBackend{Backend: archive.NewMemory()}.open, new(filter.Options)
+		o.Archive = ""
+		o.Backend = reusableBackend{Backend: archive.NewMemory()}.open
+		o.Filter = new(filter.Options)
 		b := run(t, o)
 		archiveOnly(t, b, aged(-1, time.Hour))
 		b.stop(t)
@@ -143,7 +147,9 @@ func TestRestartLosesNoPushToBusyClient(t *testing.T) {
 			return m
 		}
 		a := run(t, o)
-		o.Archive, o.Backend, o.Filter = "", reusableBackend{Backend: archive.NewMemory()}.open, new(filter.Options)
+		o.Archive = ""
+		o.Backend = reusableBackend{Backend: archive.NewMemory()}.open
+		o.Filter = new(filter.Options)
 		b := run(t, o)
 		archiveOnly(t, b, aged(-1, time.Hour))
 		b.stop(t)

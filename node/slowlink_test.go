@@ -76,7 +76,9 @@ func newStation(t *testing.T, kind stationKind, change ...func(*Options)) *stati
 		s.startBare(o)
 		return s
 	case archiving:
-		o.Archive, o.ArchiveWindow, o.Retention = "memory", 20*time.Second, archive.Retention{Bytes: 200 << 20}
+		o.Archive = "memory"
+		o.ArchiveWindow = 20 * time.Second
+		o.Retention = archive.Retention{Bytes: 200 << 20}
 	}
 	o.Relay.Stages = []relay.Stage{func(_ context.Context, env *message.Envelope) error {
 		m, err := env.Message(counters.Site{})
@@ -262,7 +264,8 @@ func TestBurstOverSlowLink(t *testing.T) {
 				from.dialOver(c.mbit, to)
 				for _, span := range []time.Duration{time.Minute, 20 * time.Second} {
 					sent := publishFor(50/c.callers, 100_000, span, slices.Repeat([]*station{from}, c.callers)...)
-					if to.expectShare(sent, 100, 20*time.Second); float64(len(sent)) < c.mbit*span.Seconds() {
+					to.expectShare(sent, 100, 20*time.Second)
+					if float64(len(sent)) < c.mbit*span.Seconds() {
 						t.Errorf("%d messages do not fill four fifths of the link", len(sent))
 					}
 				}

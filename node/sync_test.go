@@ -44,11 +44,14 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 	seen := make(keyChan, 2*away)
 	file := filepath.Join(t.TempDir(), "archive.db")
 	set := func(o Options, stages ...relay.Stage) Options {
-		o.Relay.Path, o.Relay.Hash, o.Relay.Stages = path, hash, stages
+		o.Relay.Path = path
+		o.Relay.Hash = hash
+		o.Relay.Stages = stages
 		return o
 	}
 	echo, other := make(keyChan, 2*away), make(keyChan, 2*away)
-	a, b := run(t, set(syncingOptions("memory"), echo.stage)), run(t, set(syncingOptions("sqlite::memory:"), other.stage))
+	a := run(t, set(syncingOptions("memory"), echo.stage))
+	b := run(t, set(syncingOptions("sqlite::memory:"), other.stage))
 	c := run(t, set(syncingOptions("sqlite:"+file), seen.stage))
 	connect(t, a, b, shard0)
 	connect(t, a, c, shard0)

@@ -34,10 +34,12 @@ func TestLate(t *testing.T) {
 				if err := w.Ready(); (err != nil) != c.late {
 					t.Errorf("ready: %v", err)
 				}
-				if time.Sleep(time.Minute); w.Ready() != nil {
+				time.Sleep(time.Minute)
+				if w.Ready() != nil {
 					t.Error("not ready after a minute without messages")
 				}
-				if w.lateness.observe(0, c.size); w.Ready() != nil {
+				w.lateness.observe(0, c.size)
+				if w.Ready() != nil {
 					t.Error("not ready after the next message, which is in time")
 				}
 			})

@@ -55,7 +55,9 @@ func eachProtocol(t *testing.T, test func(t *testing.T, ours, theirs net.Conn, r
 				a, b := net.Pipe()
 				defer a.Close()
 				defer b.Close()
-				raw, theirKey, accepted := &countingConn{Conn: a}, key(), make(chan sec.SecureConn)
+				raw := &countingConn{Conn: a}
+				theirKey := key()
+				accepted := make(chan sec.SecureConn)
 				go func() { accepted <- must(must(construct(theirKey)).SecureInbound(t.Context(), b, "")) }()
 				ours := must(Transport{must(construct(key()))}.SecureOutbound(t.Context(), raw, must(peer.IDFromPrivateKey(theirKey))))
 				test(t, ours, <-accepted, raw)

@@ -192,7 +192,8 @@ func TestRequestsAtOnce(t *testing.T) {
 	s := NewServer(nil, Archive{}, Options{})
 	got := []bool{s.tryStartRequest("a"), s.tryStartRequest("a"), s.tryStartRequest("a"), s.tryStartRequest("b")}
 	s.finishRequest("a")
-	if got = append(got, s.tryStartRequest("a")); !slices.Equal(got, []bool{true, true, false, true, true}) {
+	got = append(got, s.tryStartRequest("a"))
+	if !slices.Equal(got, []bool{true, true, false, true, true}) {
 		t.Errorf("got %v, want only the third request of one peer refused", got)
 	}
 }

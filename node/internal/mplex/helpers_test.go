@@ -45,7 +45,8 @@ func (l *fakeScope) ReserveMemory(n int, _ uint8) error {
 func (l *fakeScope) ReleaseMemory(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.used -= n; l.used < 0 {
+	l.used -= n
+	if l.used < 0 {
 		panic("more memory released than reserved")
 	}
 }

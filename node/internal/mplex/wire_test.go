@@ -295,7 +295,8 @@ func interpret(b []byte) (all []*outcome, valid bool) {
 		case flag <= 4:
 			o.closed = true
 		default:
-			if o.reset = true; !o.closed || o.data == "" {
+			o.reset = true
+			if !o.closed || o.data == "" {
 				delete(live, key)
 			}
 		}
