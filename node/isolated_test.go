@@ -94,7 +94,7 @@ func TestIsolatedFollowsThePeersOfAllTopics(t *testing.T) {
 	})
 }
 
-func TestOutboxWithoutPeersRests(t *testing.T) {
+func TestOutboxWithoutPeersIsSuspended(t *testing.T) {
 	for _, poll := range []time.Duration{0, time.Minute} {
 		t.Run(fmt.Sprint("poll ", poll), func(t *testing.T) {
 			simulateSender(t, delivery.Options{Poll: poll}, func(t *testing.T, s *sender) {
@@ -128,7 +128,7 @@ func TestPostponedMessageDoesNotWaitForALongPoll(t *testing.T) {
 	}
 }
 
-func TestRestingOutboxReportsAndStops(t *testing.T) {
+func TestSuspendedOutboxReportsAndStops(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 3)
 		n := run(t, s.options())
@@ -148,7 +148,7 @@ func TestRestingOutboxReportsAndStops(t *testing.T) {
 	})
 }
 
-func TestInboxWorksWhileTheOutboxRests(t *testing.T) {
+func TestInboxWorksWhileOutboxIsSuspended(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		var handled atomic.Int64
 		s.Handle(shard1, func(context.Context, *sql.Tx, delivery.Message) error {
@@ -165,7 +165,7 @@ func TestInboxWorksWhileTheOutboxRests(t *testing.T) {
 	})
 }
 
-func TestBacklogIsConfirmedAfterARest(t *testing.T) {
+func TestBacklogIsConfirmedAfterSuspension(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		archiving := options(shard0)
 		archiving.Archive, archiving.Sync = "memory", true
@@ -195,7 +195,7 @@ func TestTopicWithAPeerDoesNotWaitForOneWithout(t *testing.T) {
 }
 
 // In both cases the node has no peers, and some messages keep failing for another reason.
-func TestOnlyTheLackOfPeersStartsARest(t *testing.T) {
+func TestOnlyLackOfPeersSuspendsOutbox(t *testing.T) {
 	for name, prepare := range map[string]func(*sender, *Options){
 		"AllowNoPeers": func(_ *sender, o *Options) { o.Relay.AllowNoPeers = true },
 		"own Publisher": func(s *sender, _ *Options) {
@@ -243,7 +243,7 @@ func TestDivertedTopicWaitsForOneProbe(t *testing.T) {
 	}
 }
 
-func TestDivertedTrafficKeepsTheOutboxAtWork(t *testing.T) {
+func TestDivertedTrafficPreventsSuspension(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 10)
 		run(t, s.options())
@@ -255,7 +255,7 @@ func TestDivertedTrafficKeepsTheOutboxAtWork(t *testing.T) {
 }
 
 // docs/delivery.md recommends a second Delivery with another Consumer for topics that are sent past the node.
-func TestDeliveryWithAnotherConsumerDoesNotRest(t *testing.T) {
+func TestDeliveryWithAnotherConsumerIsNotSuspended(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 10)
 		run(t, s.options())
@@ -288,7 +288,7 @@ func TestProbeDoesNotHideMessagesFromAnotherSender(t *testing.T) {
 	})
 }
 
-func TestRestingSenderLeavesTheBacklogToAHealthyOne(t *testing.T) {
+func TestSuspendedSenderLeavesBacklogToHealthyOne(t *testing.T) {
 	url := postgrestest.Database(t)
 	t.Parallel()
 	open := func(o delivery.Options) *sender {

@@ -179,7 +179,7 @@ func TestPanickingArchiveEndsRun(t *testing.T) {
 }
 
 // Run also fails if the caller closes the relay or the archive, so that the node cannot look healthy without it.
-func TestClosedPartEndsRun(t *testing.T) {
+func TestClosedComponentEndsRun(t *testing.T) {
 	for name, closePart := range map[string]func(*Node) error{
 		"relay":   func(n *Node) error { return n.Relay().Close() },
 		"archive": func(n *Node) error { return n.Archive().Close() },

@@ -115,7 +115,7 @@ func TestConnectionRate(t *testing.T) {
 }
 
 // If MaxConns peers connect at once, no other resource limit stops them between the handshake and gossipsub.
-func TestOtherLimitsHaveRoom(t *testing.T) {
+func TestResourceLimitsAllowMaxConns(t *testing.T) {
 	const n = 5000 // more than go-libp2p allows on any likely machine
 	m := managerOf(t, HostOptions(Options{ConnsPerIP: n, MaxConns: n}))
 	check := func(what string, i int, err error) {

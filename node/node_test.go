@@ -157,7 +157,7 @@ func TestStopCommits(t *testing.T) {
 
 // A node refuses a file that another node has open, since it would take that node's messages for its own. It also
 // refuses a file that was written with another message hash, since each message would be stored twice.
-func TestFileThatIsNotTheNodesOwn(t *testing.T) {
+func TestLockedOrIncompatibleArchiveIsRefused(t *testing.T) {
 	o := options(shard0)
 	o.Archive, o.Relay.AllowNoPeers = "sqlite:"+filepath.Join(t.TempDir(), "archive.db"), true
 	requireRefused := func(o Options, want string) {

@@ -11,7 +11,7 @@ import (
 )
 
 // An outbox may publish a message long after its timestamp, so PublishBytes must not affect the time reported to peers.
-func TestRepublishedMessageIsNoClock(t *testing.T) {
+func TestRepublishedMessageDoesNotShiftPeerTime(t *testing.T) {
 	delivered := make(keyChan, 1)
 	o := options(shard0)
 	o.Relay.AllowNoPeers, o.Relay.Stages = true, []relay.Stage{delivered.stage}

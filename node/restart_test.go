@@ -198,7 +198,7 @@ func TestRestartFetchesNoPrunedMessages(t *testing.T) {
 	})
 }
 
-func TestCloseWhileServiceOfStageIsDown(t *testing.T) {
+func TestCloseWithSlowFailingStage(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 100
 		webhook := func(context.Context, *message.Envelope) error {

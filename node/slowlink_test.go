@@ -276,7 +276,7 @@ func TestBurstOverSlowLink(t *testing.T) {
 
 // Three nodes are all connected, one of them over 5 Mbit/s. After a burst of 90 MB, the late copies that the slow node
 // forwards must not be delivered again.
-func TestLateCopiesAreNotNew(t *testing.T) {
+func TestLateCopiesAreNotRedelivered(t *testing.T) {
 	withControl(t, bareDefault, relaying, func(t *testing.T, kind stationKind) {
 		a, b, slow := newStation(t, kind), newStation(t, kind), newStation(t, kind)
 		a.dial(b)

@@ -124,7 +124,7 @@ func TestSyncJoinsLater(t *testing.T) {
 
 // Messages that the retention has deleted are not compared or fetched again from a peer that still has them. That also
 // holds after a restart (nips PR#540), and whichever side begins the session.
-func TestSyncBesideRetention(t *testing.T) {
+func TestSyncDoesNotRefetchPrunedMessages(t *testing.T) {
 	const messages, kept = 20, 5
 	echo, seen := make(keyChan, messages), make(keyChan, messages)
 	oa, oc := syncingOptions("memory"), syncingOptions("sqlite:"+filepath.Join(t.TempDir(), "archive.db"))

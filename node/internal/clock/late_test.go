@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestLate(t *testing.T) {
+func TestLatenessDetection(t *testing.T) {
 	const window = 20 * time.Second
 	queue := func(at time.Duration) time.Duration { return min(at/4, time.Minute) }
 	for name, c := range map[string]struct {

@@ -109,7 +109,7 @@ func keyOf(env *message.Envelope) message.Key {
 }
 
 // A message is confirmed only if a consumer can fetch it, or has accepted it.
-func TestHandOver(t *testing.T) {
+func TestResendConfirmsOrRefuses(t *testing.T) {
 	future := new(time.Now().Add(time.Hour).UnixNano())
 	for name, c := range map[string]struct {
 		fakeNode *fakeNode
@@ -188,7 +188,7 @@ func TestOversizedMessageIsRefusedAlone(t *testing.T) {
 	}
 }
 
-func TestRequestsAtOnce(t *testing.T) {
+func TestConcurrentRequestsPerPeerAreLimited(t *testing.T) {
 	s := NewServer(nil, Archive{}, Options{})
 	got := []bool{s.tryStartRequest("a"), s.tryStartRequest("a"), s.tryStartRequest("a"), s.tryStartRequest("b")}
 	s.finishRequest("a")

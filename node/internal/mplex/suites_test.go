@@ -36,7 +36,7 @@ func (streamConn) LocalAddr() net.Addr  { return nil }
 func (streamConn) RemoteAddr() net.Addr { return nil }
 
 // nettest.TestConn covers the races between calls, deadlines and Close.
-func TestStreamIsAConn(t *testing.T) {
+func TestStreamBehavesAsNetConn(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		x, y := net.Pipe()
 		a, _ := Transport{}.NewConn(x, false, nil) // only a scope can make it fail
