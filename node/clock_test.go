@@ -32,9 +32,8 @@ func aheadBy(i int, ahead time.Duration) *pb.WakuMessage {
 	return m
 }
 
-// Node 0 has an archive, which refuses every published message because of its timestamp. The node becomes unready only
-// if its neighbours outvote its clock. Node 0 runs on the system's clock, so the test simulates a wrong clock there by
-// shifting the time of all other nodes.
+// Node 0's archive refuses every message because of its timestamp. The node becomes unready only if its neighbours
+// outvote its clock. To give node 0 a wrong clock, the test shifts the time of all other nodes.
 func TestClockCheckAcrossTopologies(t *testing.T) {
 	type links [][2]int
 	star, diamond := links{{1, 0}, {2, 0}, {3, 0}}, links{{1, 0}, {2, 0}, {3, 1}, {3, 2}}

@@ -36,7 +36,7 @@ func TestFutureMessage(t *testing.T) {
 	r := oldRows(0, 1, shard0)[0]
 	*r.Message.Timestamp = time.Now().Add(time.Hour).UnixNano()
 	r.Key = message.Key{Timestamp: r.Message.GetTimestamp(), Hash: message.Blake3.Sum(shard0, r.Message)}
-	if stored, held, err := resendTo(t, run(t, syncingOptions("memory")), r); stored || held || !errors.Is(err, delivery.ErrRefused) {
+	if stored, held, err := resendTo(t, run(t, withSync("memory")), r); stored || held || !errors.Is(err, delivery.ErrRefused) {
 		t.Errorf("the relay answers %v, %v, %v, want a refusal", stored, held, err)
 	}
 	merchant, o := newShop(t), withRows([]archive.Row{r}, shard0)
@@ -98,7 +98,7 @@ func TestConfirmNeedsFsync(t *testing.T) {
 // basicBackend hides every optional method of a backend.
 type basicBackend interface{ archive.Backend }
 
-// A node whose backend has no Fsync still confirms messages, and logs that the method is missing.
+// A node whose backend has no Fsync still confirms, and logs that it is missing.
 func TestBackendWithoutFsync(t *testing.T) {
 	t.Parallel()
 	var log logBuffer

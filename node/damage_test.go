@@ -14,9 +14,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// A damaged message is detected when a query, Get or a peer's sync reads it. The reader does not get the message, and
-// the query and the sync still succeed. The node fetches the message again from another peer, and the application does
-// not get it twice.
+// A query, Get or a peer's sync finds a damaged message, and treats it as absent. The node fetches it again from
+// another peer, and the application does not get it twice.
 func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 	const messages = 20
 	for name, find := range map[string]func(t *testing.T, n *running, h message.Hash) error{
@@ -35,7 +34,7 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 			return nil
 		},
 		"peer": func(t *testing.T, n *running, _ message.Hash) error {
-			c := run(t, syncingOptions("memory"))
+			c := run(t, withSync("memory"))
 			if err := c.Connect(p2ptest.Deadline(t), n.AddrInfo()); err != nil {
 				return err
 			}
@@ -51,7 +50,7 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 			file, log := filepath.Join(t.TempDir(), "archive.db"), make(p2ptest.Log, 10_000)
 			seen, other := make(keyChan, 10*messages), make(keyChan, 10*messages)
 			committed := make(chan error, 10*messages)
-			o, peer := syncingOptions("sqlite:"+file), syncingOptions("memory")
+			o, peer := withSync("sqlite:"+file), withSync("memory")
 			o.Logger = slog.New(log)
 			o.Relay.Stages = []relay.Stage{seen.stage}
 			peer.Relay.Stages = []relay.Stage{other.stage}

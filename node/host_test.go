@@ -48,7 +48,6 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-// connections returns the state of each of n's connections.
 func connections(n *running) (states []network.ConnectionState) {
 	for _, c := range n.host.Network().Conns() {
 		states = append(states, c.ConnState())

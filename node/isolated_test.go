@@ -30,7 +30,6 @@ func simulateSender(t *testing.T, o delivery.Options, test func(*testing.T, *sen
 	p2ptest.Simulate(t, func(t *testing.T) { test(t, newSender(t, virtualDatabase(t), o)) })
 }
 
-// expectAfter sleeps for wait, and then checks that the counter messages equals want.
 func expectAfter(t *testing.T, wait time.Duration, messages *atomic.Int64, want int64) {
 	t.Helper()
 	time.Sleep(wait)
@@ -273,8 +272,7 @@ func TestDeliveryWithAnotherConsumerIsNotSuspended(t *testing.T) {
 	})
 }
 
-// The other sender first polls a second after a probe. Its interval is a multiple of the probes', so every later poll
-// would also come just after one.
+// The other sender first polls a second after a probe, and with its interval would do so every time.
 func TestProbeDoesNotHideMessagesFromAnotherSender(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 1)

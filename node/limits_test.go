@@ -215,7 +215,7 @@ func TestRefusalsAreVisible(t *testing.T) {
 	}
 }
 
-// MaxConns applies to loopback connections too.
+// MaxConns applies to loopback too.
 func TestMaxConns(t *testing.T) {
 	hub := run(t, Options{Listen: []string{loopback}, MaxConns: 1})
 	if err := run(t, Options{}).Connect(p2ptest.Deadline(t), hub.AddrInfo()); err != nil {

@@ -30,8 +30,7 @@ func TestArchives(t *testing.T) {
 	}
 }
 
-// testArchive publishes from node A to node B, which has the named archive. It checks that B's validator, observer,
-// stages, archive and sync set each saw every message once.
+// testArchive publishes from A to B, and checks that B's hooks and the named archive saw each message once.
 func testArchive(t *testing.T, name string, path relay.Path) {
 	const n = 20
 	var validated, received atomic.Int64
@@ -155,8 +154,8 @@ func TestStopCommits(t *testing.T) {
 	}
 }
 
-// A node refuses a file that another node has open, since it would take that node's messages for its own. It also
-// refuses a file that was written with another message hash, since each message would be stored twice.
+// A node refuses a file that another node has open, whose messages it would take for its own. It also refuses a file
+// written with another message hash, which would store each message twice.
 func TestLockedOrIncompatibleArchiveIsRefused(t *testing.T) {
 	o := options(shard0)
 	o.Archive, o.Relay.AllowNoPeers = "sqlite:"+filepath.Join(t.TempDir(), "archive.db"), true
@@ -180,7 +179,6 @@ func TestLockedOrIncompatibleArchiveIsRefused(t *testing.T) {
 	run(t, o)
 }
 
-// Messages that the archive has lost, as after a disk failure, are removed from the sync set.
 func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "archive.db")
 	o := options(shard0)

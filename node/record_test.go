@@ -59,7 +59,7 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// checkRecording checks that the file has the messages 0 to 9, with arrival times in order between after and before.
+// checkRecording expects the messages 0 to 9, which arrived in order between after and before.
 func checkRecording(t *testing.T, path string, after, before time.Time) {
 	t.Helper()
 	f, err := os.Open(path)

@@ -180,9 +180,9 @@ func TestRestartLosesNoPushToBusyClient(t *testing.T) {
 func TestRestartFetchesNoPrunedMessages(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages, kept = 30, 10
-		o := syncingOptions("")
+		o := withSync("")
 		o.Backend, o.Retention.Count = reusableBackend{archive.NewMemory(), 10 * time.Second}.open, kept
-		a, b := run(t, syncingOptions("memory")), run(t, o)
+		a, b := run(t, withSync("memory")), run(t, o)
 		for i := range messages {
 			archiveOnly(t, a, numbered(i))
 			archiveOnly(t, b, numbered(i))
@@ -205,7 +205,7 @@ func TestCloseWithSlowFailingStage(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			return errors.New("timeout")
 		}
-		o, logged := syncingOptions("memory"), make(keyChan, messages)
+		o, logged := withSync("memory"), make(keyChan, messages)
 		o.Relay.AllowNoPeers, o.Relay.Stages = true, []relay.Stage{webhook, logged.stage}
 		n := run(t, o)
 		publish(t, n, shard0, 0, messages)

@@ -192,8 +192,8 @@ func (s *station) expectShare(ids []uint64, percent int, maxDelay time.Duration)
 	}
 }
 
-// withControl runs a slow test twice: with stations of the kind nodes, and with bare gossipsub of the kind control. The
-// control shows that the limits can be met. It runs none of our code, so it needs MSGPATH_LONG_TESTS.
+// withControl runs a slow test with nodes, and with bare gossipsub as its control. The control shows that the limits
+// can be met, but runs none of our code, so it needs MSGPATH_LONG_TESTS.
 func withControl(t *testing.T, control, nodes stationKind, test func(*testing.T, stationKind)) {
 	testutil.Slow(t)
 	t.Run("control", func(t *testing.T) {

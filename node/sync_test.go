@@ -18,9 +18,8 @@ import (
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
-// syncingOptions returns the options of a node with the named archive and store-sync. The sync range reaches back to
-// the timestamps of numbered, in 1970.
-func syncingOptions(archive string) Options {
+// withSync returns the options of a node with the named archive, whose sync range reaches back to 1970.
+func withSync(archive string) Options {
 	o := options(shard0)
 	o.Archive, o.Sync = archive, true
 	o.SyncOptions = p2p.Options{Range: 100 * 365 * 24 * time.Hour, Settle: time.Nanosecond}
@@ -50,9 +49,9 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 		return o
 	}
 	echo, other := make(keyChan, 2*away), make(keyChan, 2*away)
-	a := run(t, set(syncingOptions("memory"), echo.stage))
-	b := run(t, set(syncingOptions("sqlite::memory:"), other.stage))
-	c := run(t, set(syncingOptions("sqlite:"+file), seen.stage))
+	a := run(t, set(withSync("memory"), echo.stage))
+	b := run(t, set(withSync("sqlite::memory:"), other.stage))
+	c := run(t, set(withSync("sqlite:"+file), seen.stage))
 	connect(t, a, b, shard0)
 	connect(t, a, c, shard0)
 	if err := a.Relay().WaitMesh(p2ptest.Deadline(t), shard0, 2); err != nil {
@@ -66,7 +65,7 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 	other.take(t, before+away)
 
 	counts := counters.New()
-	o := set(syncingOptions("sqlite:"+file), seen.stage)
+	o := set(withSync("sqlite:"+file), seen.stage)
 	o.Relay.Counts = counts
 	c = run(t, o)
 	if err := c.Connect(p2ptest.Deadline(t), a.AddrInfo()); err != nil {
@@ -93,7 +92,7 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 // come, however old they are.
 func TestSyncJoinsLater(t *testing.T) {
 	const messages = 5
-	oa, oc := syncingOptions("memory"), syncingOptions("memory")
+	oa, oc := withSync("memory"), withSync("memory")
 	oa.Relay.Topics = append(oa.Relay.Topics, shard1)
 	oa.Relay.AllowNoPeers = true
 	oc.SyncOptions.Range = time.Second
@@ -127,7 +126,7 @@ func TestSyncJoinsLater(t *testing.T) {
 func TestSyncDoesNotRefetchPrunedMessages(t *testing.T) {
 	const messages, kept = 20, 5
 	echo, seen := make(keyChan, messages), make(keyChan, messages)
-	oa, oc := syncingOptions("memory"), syncingOptions("sqlite:"+filepath.Join(t.TempDir(), "archive.db"))
+	oa, oc := withSync("memory"), withSync("sqlite:"+filepath.Join(t.TempDir(), "archive.db"))
 	oa.Relay.AllowNoPeers, oa.Relay.Stages = true, []relay.Stage{echo.stage}
 	oc.Retention = archive.Retention{Count: kept, Interval: time.Hour}
 	oc.Relay.Stages = []relay.Stage{seen.stage}
@@ -160,7 +159,7 @@ func TestSyncDoesNotRefetchPrunedMessages(t *testing.T) {
 func TestSyncOfPrunedMessagesWithOneTimestamp(t *testing.T) {
 	const messages, kept = 10, 5
 	echo, seen := make(keyChan, messages), make(keyChan, 5*messages)
-	oa, oc := syncingOptions("memory"), syncingOptions("memory")
+	oa, oc := withSync("memory"), withSync("memory")
 	oa.Relay.AllowNoPeers, oa.Relay.Stages = true, []relay.Stage{echo.stage}
 	oc.Retention = archive.Retention{Count: kept, Interval: time.Hour}
 	oc.Relay.Stages = []relay.Stage{seen.stage}

@@ -217,7 +217,7 @@ func (n *mixedNetwork) exchange(when string) {
 	}
 }
 
-// awaitScores waits until each plain peer has made the score reports of a period d, one every 100 ms.
+// awaitScores waits until the plain peers have reported scores for the duration d.
 func (n *mixedNetwork) awaitScores(d time.Duration) {
 	var before [mixedSize]int
 	n.locked(func() { before = n.reports })

@@ -25,7 +25,6 @@ var protocols = map[string]func(crypto.PrivKey) (sec.SecureTransport, error){
 	"noise": func(key crypto.PrivKey) (sec.SecureTransport, error) { return noise.New(noise.ID, key, nil) },
 }
 
-// countingConn counts its writes.
 type countingConn struct {
 	net.Conn
 	writes atomic.Int64

@@ -190,7 +190,6 @@ func (p *rawPeer) expect(frames string) {
 	}
 }
 
-// bubble runs f as a subtest in a synctest bubble.
 func bubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
