@@ -78,7 +78,7 @@ func TestClockCheckAcrossTopologies(t *testing.T) {
 							t.Fatal(err)
 						}
 						n.clock.Patience, n.clock.Repeat = 0, 50*time.Millisecond
-						if i != 0 && c.skewed && !slices.Contains(c.publishers, i) { // publishers report their timestamps
+						if i != 0 && c.skewed && !slices.Contains(c.publishers, i) { // publishing shifts PeerTime
 							n.clock.Now = func() time.Time { return time.Now().Add(c.ahead) }
 						}
 						nodes[i] = runNode(t, n)
@@ -132,7 +132,7 @@ func TestClockCheckAcrossTopologies(t *testing.T) {
 	}
 }
 
-// A node says by how much its clock is wrong, and is ready again with a message that it can store.
+// A node says by how much its clock is wrong, and is ready again once it gets a message that it can store.
 func TestClockRecovers(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		ctx := p2ptest.Deadline(t)
@@ -146,12 +146,12 @@ func TestClockRecovers(t *testing.T) {
 			t.Fatal(err)
 		}
 		store.clock.Patience, store.clock.Repeat = 0, 50*time.Millisecond
-		stopped := time.Now() // so that the offset is exact
-		store.clock.Now = func() time.Time { return stopped }
+		frozen := time.Now() // so that the offset is exact
+		store.clock.Now = func() time.Time { return frozen }
 		n, sender := runNode(t, store), run(t, options(shard0))
 		for _, p := range []*running{sender, run(t, options(shard0))} {
 			p.host.SetStreamHandler(clock.Protocol, func(s network.Stream) {
-				_ = binary.Write(s, binary.BigEndian, stopped.Add(time.Minute).UnixNano())
+				_ = binary.Write(s, binary.BigEndian, frozen.Add(time.Minute).UnixNano())
 				_ = s.Close()
 			})
 			connect(t, p, n, shard0)

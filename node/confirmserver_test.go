@@ -98,7 +98,7 @@ func TestConfirmNeedsFsync(t *testing.T) {
 // basicBackend hides every optional method of a backend.
 type basicBackend interface{ archive.Backend }
 
-// A node whose backend has no Fsync still confirms, and logs that it is missing.
+// A node whose backend has no Fsync still confirms messages, and logs that Fsync is missing.
 func TestBackendWithoutFsync(t *testing.T) {
 	t.Parallel()
 	var log logBuffer

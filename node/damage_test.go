@@ -38,7 +38,7 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 			if err := c.Connect(p2ptest.Deadline(t), n.AddrInfo()); err != nil {
 				return err
 			}
-			r, err := c.Syncer().Sync(p2ptest.Deadline(t), n.ID()) // an error would shun the node
+			r, err := c.Syncer().Sync(p2ptest.Deadline(t), n.ID()) // must not fail, or c might shun n
 			if r.Received != messages-1 || r.Absent != 1 {
 				t.Errorf("the peer got %+v, want %d messages and one absent", r, messages-1)
 			}
@@ -48,19 +48,19 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			// 1. Two nodes have all messages.
 			file, log := filepath.Join(t.TempDir(), "archive.db"), make(p2ptest.Log, 10_000)
-			seen, other := make(keyChan, 10*messages), make(keyChan, 10*messages)
+			seen, peerSeen := make(keyChan, 10*messages), make(keyChan, 10*messages)
 			committed := make(chan error, 10*messages)
 			o, peer := withSync("sqlite:"+file), withSync("memory")
 			o.Logger = slog.New(log)
 			o.Relay.Stages = []relay.Stage{seen.stage}
-			peer.Relay.Stages = []relay.Stage{other.stage}
+			peer.Relay.Stages = []relay.Stage{peerSeen.stage}
 			o.SyncOptions.Range = time.Nanosecond // so only the damage makes the node compare old messages again
 			o.Committed = func(_ int, _ time.Duration, err error) { committed <- err }
 			a, b := run(t, o), run(t, peer)
 			connect(t, a, b, shard0)
 			keys := publish(t, b, shard0, 0, messages)
 			seen.take(t, messages)
-			other.take(t, messages)
+			peerSeen.take(t, messages)
 			if r, err := a.Syncer().Sync(p2ptest.Deadline(t), b.ID()); err != nil || r.Need+r.Have > 0 || r.More {
 				t.Fatalf("the archives differ: %+v, %v", r, err)
 			}
@@ -68,7 +68,7 @@ func TestDamagedMessageIsFetchedAgain(t *testing.T) {
 				<-committed
 			}
 
-			// 2. The disk damages one.
+			// 2. The disk damages one message.
 			db, err := sql.Open("sqlite", "file:"+file+"?_pragma=busy_timeout(10000)")
 			if err != nil {
 				t.Fatal(err)

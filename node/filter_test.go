@@ -20,7 +20,7 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// newLight returns a light client that is connected to the node to, and the keys of the messages pushed to it.
+// newLight returns a light client that is connected to the given node, and the keys of the messages pushed to it.
 func newLight(t *testing.T, to *running) (*filter.Client, keyChan) {
 	t.Helper()
 	got := make(keyChan, 100)
@@ -57,7 +57,7 @@ func newLightWith(t *testing.T, to *running, o filter.ClientOptions) *filter.Cli
 	return c
 }
 
-// A node pushes what it relayed and stored to light peers, at every path.
+// A node pushes what it relayed and stored to light clients, with each relay.Path.
 func TestFilter(t *testing.T) {
 	for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
 		t.Run(path.String(), func(t *testing.T) {

@@ -223,7 +223,7 @@ func TestOnlyLackOfPeersSuspendsOutbox(t *testing.T) {
 	}
 }
 
-// With Batch 1, an ordinary claim has only one topic.
+// One probe finds the messages of divertedTopic, even with Batch 1, where an ordinary claim covers only one topic.
 func TestDivertedTopicWaitsForOneProbe(t *testing.T) {
 	for _, batch := range []int{0, 1} {
 		t.Run(fmt.Sprint("batch ", batch), func(t *testing.T) {
@@ -235,7 +235,7 @@ func TestDivertedTopicWaitsForOneProbe(t *testing.T) {
 				}
 				run(t, o)
 				time.Sleep(suspendDelay)
-				s.enqueue(t, divertedTopic, 16) // more than its share of one claim
+				s.enqueue(t, divertedTopic, 16) // more than the topic's share of one claim
 				expectAfter(t, 12*time.Second, &s.diverted, 16)
 			})
 		})
@@ -253,7 +253,7 @@ func TestDivertedTrafficPreventsSuspension(t *testing.T) {
 	})
 }
 
-// docs/delivery.md recommends a second Delivery with another Consumer for topics that are sent past the node.
+// docs/delivery.md recommends a second Delivery with another Consumer for topics that bypass the node.
 func TestDeliveryWithAnotherConsumerIsNotSuspended(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 10)
@@ -272,7 +272,8 @@ func TestDeliveryWithAnotherConsumerIsNotSuspended(t *testing.T) {
 	})
 }
 
-// The other sender first polls a second after a probe, and with its interval would do so every time.
+// The other sender polls a second after a probe, every time, because its interval is a multiple of the probes'. It
+// would never find a message that each probe postponed.
 func TestProbeDoesNotHideMessagesFromAnotherSender(t *testing.T) {
 	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
 		s.enqueue(t, shard0, 1)

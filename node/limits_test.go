@@ -24,8 +24,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// Loopback is exempt from the limits per address, so these tests ask the resource manager as a
-// listener does. They open no socket to the addresses.
+// Addresses that many peers share, as behind a NAT. Loopback is exempt from the limits per address, so the tests pass
+// these to the resource manager as a listener would, and open no socket to them.
 const (
 	natV4 = "/ip4/192.0.2.1/tcp/4000"
 	natV6 = "/ip6/2001:db8::1/tcp/4000"
@@ -44,7 +44,7 @@ func admit(t *testing.T, m network.ResourceManager, address string, n int) (scop
 	return scopes
 }
 
-// managerOf returns the resource manager that host options make.
+// managerOf returns the resource manager that the libp2p options configure.
 func managerOf(t *testing.T, options []libp2p.Option) network.ResourceManager {
 	t.Helper()
 	var c libp2p.Config
@@ -57,7 +57,7 @@ func managerOf(t *testing.T, options []libp2p.Option) network.ResourceManager {
 
 func TestConnsPerIP(t *testing.T) {
 	for option, want := range map[int]int{0: DefaultConnsPerIP, 1: 1, 3000: 3000} {
-		options := HostOptions(Options{ConnsPerIP: option, MaxConns: 4000}) // for several hosts, which share nothing
+		options := HostOptions(Options{ConnsPerIP: option, MaxConns: 4000}) // reused: each use must get fresh limits
 		for _, address := range []string{natV4, natV4, natV6} {
 			if got := len(admit(t, managerOf(t, options), address, want+1)); got != want {
 				t.Errorf("ConnsPerIP %d: admitted %d from %s, want %d", option, got, address, want)
@@ -187,7 +187,7 @@ func TestRefusalsAreVisible(t *testing.T) {
 
 	admit(t, m, natV4, 7)
 	expectLogged("per address", "address="+natV4, "limit=ip ", "--conns-per-ip")
-	admit(t, m, natV4, 100) // the burst is 16
+	admit(t, m, natV4, 100) // the rate limit allows a burst of 16
 	expectLogged("rate", "address="+natV4, "limit=ip_rate", "--conns-per-ip")
 	admit(t, m, natV6, 2)
 	expectLogged("total", "address="+natV6, "limit=total", "--max-conns")

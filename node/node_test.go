@@ -154,8 +154,8 @@ func TestStopCommits(t *testing.T) {
 	}
 }
 
-// A node refuses a file that another node has open, whose messages it would take for its own. It also refuses a file
-// written with another message hash, which would store each message twice.
+// A node refuses a file that another node has open, because it would mistake that node's messages for its own. It also
+// refuses a file written with another message hash, because each message would be stored twice.
 func TestLockedOrIncompatibleArchiveIsRefused(t *testing.T) {
 	o := options(shard0)
 	o.Archive, o.Relay.AllowNoPeers = "sqlite:"+filepath.Join(t.TempDir(), "archive.db"), true

@@ -59,8 +59,8 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// checkRecording expects the messages 0 to 9, which arrived in order between after and before.
-func checkRecording(t *testing.T, path string, after, before time.Time) {
+// checkRecording expects the messages 0 to 9, which arrived in order between earliest and latest.
+func checkRecording(t *testing.T, path string, earliest, latest time.Time) {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
@@ -76,10 +76,10 @@ func checkRecording(t *testing.T, path string, after, before time.Time) {
 		if err := proto.Unmarshal(r.Message, &m); err != nil || !proto.Equal(&m, numbered(i)) || r.Topic != shard0 {
 			t.Errorf("record %d is %v on %s, want %v (%v)", i, &m, r.Topic, numbered(i), err)
 		}
-		if r.At.Before(after) || r.At.After(before) {
-			t.Errorf("record %d arrived at %v, want from %v to %v", i, r.At, after, before)
+		if r.At.Before(earliest) || r.At.After(latest) {
+			t.Errorf("record %d arrived at %v, want from %v to %v", i, r.At, earliest, latest)
 		}
-		after = r.At
+		earliest = r.At
 		i++
 	}
 	if i != 10 {

@@ -73,7 +73,7 @@ func TestRetentionAfterSQL(t *testing.T) {
 	}
 }
 
-// BenchmarkRecount times the count of a million messages of 100 bytes. Run it with -benchtime=3x.
+// BenchmarkRecount times a recount of a million rows of 100 bytes. Run it with -benchtime=3x.
 func BenchmarkRecount(b *testing.B) {
 	testutil.Slow(b)
 	for driver, create := range databases {

@@ -51,8 +51,8 @@ func syncWith(t *testing.T, n, with *running) {
 	}
 }
 
-// A restarted node pushes the recent messages that it missed while it was down. A subscriber reconnects before store
-// sync has fetched them, so its store query would not find them. A new node pushes none.
+// A restarted node pushes the recent messages that it missed while it was down, because a light client reconnects and
+// queries the store before store-sync has fetched them. A new node pushes none.
 func TestRestartPushesMissedMessages(t *testing.T) {
 	for name, restarted := range map[string]bool{"restarted node": true, "new node": false} {
 		t.Run(name, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestRestartPushesMissedMessages(t *testing.T) {
 				if !restarted {
 					missed = nil
 				}
-				sameTime := func(a, b message.Key) bool { return a.Timestamp == b.Timestamp } // the client has its own hash
+				sameTime := func(a, b message.Key) bool { return a.Timestamp == b.Timestamp } // the hashes may differ
 				if got := pushed.take(t, len(pushed)); !slices.EqualFunc(got, missed, sameTime) || b.Archive().Stats().Stored != 3 {
 					t.Errorf("pushed %v, want %v: %+v", got, missed, b.Archive().Stats())
 				}
@@ -137,7 +137,7 @@ func TestRestartKeepsLiveMessages(t *testing.T) {
 	})
 }
 
-// The missed messages fill the stream of a light client, which needs longer to free room than a request may take.
+// The missed messages fill the stream to a slow light client, so a push blocks for longer than a request's timeout.
 func TestRestartLosesNoPushToBusyClient(t *testing.T) {
 	inBothNetworks(t, func(t *testing.T, o Options) {
 		const missed, live, size = 100, 20, 4000

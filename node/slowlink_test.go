@@ -173,8 +173,8 @@ func publishFor(perSecond, size int, span time.Duration, sources ...*station) (a
 	return accepted
 }
 
-// expectShare waits a minute, and then checks that at least percent % of ids have arrived, none of them twice and none
-// with a delay above maxDelay.
+// expectShare waits a minute, and then checks that the given percentage of ids or more has arrived, none twice and
+// none with a delay above maxDelay.
 func (s *station) expectShare(ids []uint64, percent int, maxDelay time.Duration) {
 	s.t.Helper()
 	time.Sleep(time.Minute)
@@ -192,8 +192,8 @@ func (s *station) expectShare(ids []uint64, percent int, maxDelay time.Duration)
 	}
 }
 
-// withControl runs a slow test with nodes, and with bare gossipsub as its control. The control shows that the limits
-// can be met, but runs none of our code, so it needs MSGPATH_LONG_TESTS.
+// withControl runs a slow test with nodes, and with bare gossipsub as its control. The control only shows that the
+// test's thresholds can be met, so it is skipped without MSGPATH_LONG_TESTS.
 func withControl(t *testing.T, control, nodes stationKind, test func(*testing.T, stationKind)) {
 	testutil.Slow(t)
 	t.Run("control", func(t *testing.T) {

@@ -39,8 +39,8 @@ func TestSyncAfterAbsence(t *testing.T) {
 }
 
 func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
-	const before, away = 5, 60
-	seen := make(keyChan, 2*away)
+	const before, missed = 5, 60
+	seen := make(keyChan, 2*missed)
 	file := filepath.Join(t.TempDir(), "archive.db")
 	set := func(o Options, stages ...relay.Stage) Options {
 		o.Relay.Path = path
@@ -48,7 +48,7 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 		o.Relay.Stages = stages
 		return o
 	}
-	echo, other := make(keyChan, 2*away), make(keyChan, 2*away)
+	echo, other := make(keyChan, 2*missed), make(keyChan, 2*missed)
 	a := run(t, set(withSync("memory"), echo.stage))
 	b := run(t, set(withSync("sqlite::memory:"), other.stage))
 	c := run(t, set(withSync("sqlite:"+file), seen.stage))
@@ -60,9 +60,9 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 	publish(t, a, shard0, 0, before)
 	seen.take(t, before)
 	c.stop(t)
-	publish(t, a, shard0, before, before+away)
-	echo.take(t, before+away)
-	other.take(t, before+away)
+	publish(t, a, shard0, before, before+missed)
+	echo.take(t, before+missed)
+	other.take(t, before+missed)
 
 	counts := counters.New()
 	o := set(withSync("sqlite:"+file), seen.stage)
@@ -75,21 +75,20 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen.take(t, away)
-	if r.Received != away || r.Refused+r.Failed+r.Absent != 0 {
-		t.Errorf("%+v, want %d received", r, away)
+	seen.take(t, missed)
+	if r.Received != missed || r.Refused+r.Failed+r.Absent != 0 {
+		t.Errorf("%+v, want %d received", r, missed)
 	}
 	for _, n := range []*running{a, b, c} {
 		expectSame(t, n, a, hash)
 	}
-	expectRecovered(t, c, away)
-	if got := counters.Total(counters.Load(counts)); counters.Enabled && got.Decodes != away {
-		t.Errorf("%d decodes of %d messages", got.Decodes, away)
+	expectRecovered(t, c, missed)
+	if got := counters.Total(counters.Load(counts)); counters.Enabled && got.Decodes != missed {
+		t.Errorf("%d decodes of %d messages", got.Decodes, missed)
 	}
 }
 
-// Messages of a topic that is not joined are not compared; once it is joined, all of them
-// come, however old they are.
+// Messages of a topic that is not joined are not compared. Once it is joined, all are fetched, however old they are.
 func TestSyncJoinsLater(t *testing.T) {
 	const messages = 5
 	oa, oc := withSync("memory"), withSync("memory")
@@ -122,7 +121,7 @@ func TestSyncJoinsLater(t *testing.T) {
 }
 
 // Messages that the retention has deleted are not compared or fetched again from a peer that still has them. That also
-// holds after a restart (nips PR#540), and whichever side begins the session.
+// holds after a restart (nostr-protocol/nips#540), and whichever side begins the session.
 func TestSyncDoesNotRefetchPrunedMessages(t *testing.T) {
 	const messages, kept = 20, 5
 	echo, seen := make(keyChan, messages), make(keyChan, messages)

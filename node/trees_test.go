@@ -29,7 +29,7 @@ func (s *station) burst(messages, size int) (ids []uint64) {
 // each.
 func TestTreesOnNarrowLink(t *testing.T) {
 	span := 90 * time.Second
-	if testing.Short() && !testutil.SlowEnabled() { // the race detector takes time for each byte
+	if testing.Short() && !testutil.SlowEnabled() { // large traffic is slow under the race detector
 		span = 20 * time.Second // three of the longest bursts
 	}
 	for name, c := range map[string]struct {

@@ -50,6 +50,7 @@ type member struct {
 	plain *plainPeer
 }
 
+// A receipt says that a member has received the named message.
 type receipt struct {
 	member  int
 	message string
@@ -226,8 +227,8 @@ func (n *mixedNetwork) awaitScores(d time.Duration) {
 	}
 }
 
-// TestWakuNetwork: in a network of twelve with restarts, half of them plain peers with Waku's ids and
-// scoring, every connected member gets every message and no Node falls below the gossip threshold.
+// Six Nodes and six plain peers with Waku's message ids and scoring form a network, and some restart. Every connected
+// member gets every message, and no Node's score falls below the gossip threshold.
 func TestWakuNetwork(t *testing.T) {
 	testutil.Slow(t)
 	p2ptest.Simulate(t, func(t *testing.T) {

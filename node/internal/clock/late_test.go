@@ -9,21 +9,24 @@ import (
 
 func TestLatenessDetection(t *testing.T) {
 	const window = 20 * time.Second
-	queue := func(at time.Duration) time.Duration { return min(at/4, time.Minute) }
+	queueDelay := func(at time.Duration) time.Duration { return min(at/4, time.Minute) }
 	for name, c := range map[string]struct {
 		age  func(at time.Duration) time.Duration // age of the message that arrives at this time
 		size int
 		span time.Duration
 		late bool
 	}{
-		"a queue fills":           {queue, 10_000, 2 * time.Minute, true},
-		"and stays full":          {queue, 10_000, 2 * time.Hour, true},
-		"and empties":             {func(at time.Duration) time.Duration { return min(at, 3*time.Minute-at) / 2 }, 10_000, 3 * time.Minute, false},
-		"too little for a queue":  {queue, 100, 2 * time.Minute, false},
-		"a clock is behind":       {func(time.Duration) time.Duration { return time.Minute }, 10_000, 2 * time.Minute, false},
-		"a clock is set back":     {func(at time.Duration) time.Duration { return at.Truncate(time.Minute) }, 10_000, 2 * time.Minute, false},
-		"a clock drifts":          {func(at time.Duration) time.Duration { return at / 1000 }, 10_000, 7 * time.Hour, false},
-		"a third is from a queue": {func(at time.Duration) time.Duration { return queue(at) * (at / time.Second % 3 / 2) }, 100_000, 3 * time.Minute, false},
+		"a queue fills":          {queueDelay, 10_000, 2 * time.Minute, true},
+		"and stays full":         {queueDelay, 10_000, 2 * time.Hour, true},
+		"and empties":            {func(at time.Duration) time.Duration { return min(at, 3*time.Minute-at) / 2 }, 10_000, 3 * time.Minute, false},
+		"too little for a queue": {queueDelay, 100, 2 * time.Minute, false},
+		"a clock is behind":      {func(time.Duration) time.Duration { return time.Minute }, 10_000, 2 * time.Minute, false},
+		"a clock is set back":    {func(at time.Duration) time.Duration { return at.Truncate(time.Minute) }, 10_000, 2 * time.Minute, false},
+		"a clock drifts":         {func(at time.Duration) time.Duration { return at / 1000 }, 10_000, 7 * time.Hour, false},
+		"a third is from a queue": {
+			func(at time.Duration) time.Duration { return queueDelay(at) * (at / time.Second % 3 / 2) },
+			100_000, 3 * time.Minute, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

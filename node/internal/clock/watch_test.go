@@ -128,7 +128,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestWatchAsksOnlyIfAllIsRefused(t *testing.T) {
-	for name, each := range map[string]func(*testing.T, *testWatch){
+	for name, traffic := range map[string]func(*testing.T, *testWatch){
 		"some in time": func(t *testing.T, w *testWatch) { w.observeLate(t, 8); w.observe(t, aheadBy(0), "peer") },
 		"own":          func(t *testing.T, w *testWatch) { w.observe(t, aheadBy(-time.Minute), "") },
 		"no timestamp": func(t *testing.T, w *testWatch) { w.observe(t, &pb.WakuMessage{ContentTopic: "/a"}, "peer") },
@@ -139,7 +139,7 @@ func TestWatchAsksOnlyIfAllIsRefused(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := startWatch(t)
 			for range 30 {
-				each(t, w)
+				traffic(t, w)
 				time.Sleep(time.Second)
 			}
 			if w.asked.Load() != 0 || w.Ready() != nil {
@@ -168,7 +168,7 @@ func TestAsk(t *testing.T) {
 	a, b, w := p2ptest.Host(t), p2ptest.Host(t), New(testWindow, slog.New(slog.DiscardHandler))
 	b.SetStreamHandler(Protocol, w.TellTime)
 	p2ptest.Connect(t, a, b)
-	reading := time.Now().Add(-3 * time.Hour)
+	reading := time.Now().Add(-3 * time.Hour) // slow returns an hour ago, then an hour from now
 	slow := func() time.Time { reading = reading.Add(2 * time.Hour); return reading }
 	if d, err := askPeer(p2ptest.Deadline(t), a, b.ID(), slow); d != 0 || err != nil {
 		t.Errorf("an exchange of two hours: ahead by %v, error %v", d, err)

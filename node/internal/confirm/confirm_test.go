@@ -154,7 +154,7 @@ func TestMessageThatIsStoredAlreadyIsUnskipped(t *testing.T) {
 	})
 }
 
-// Different releases confirm to each other, so the wire format must never change. A malformed request ends its stream.
+// Nodes of different releases must interoperate, so the wire format is fixed. A malformed request ends its stream.
 func TestBytes(t *testing.T) {
 	h, env := new(fakeNode), seal(t, topic, &pb.WakuMessage{Timestamp: new(int64(258))})
 	c, hash := h.serve(t), keyOf(env).Hash

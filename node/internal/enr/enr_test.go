@@ -199,7 +199,7 @@ func TestSize(t *testing.T) {
 			if in == slices.ContainsFunc(omitted, a.Equal) {
 				t.Fatalf("%s: in the record: %v; omitted: %v", a, in, omitted)
 			}
-			const overhead = 2 + 11 + 2 + 1 // the address's length, the key, and the value's and record's headers
+			const overhead = 2 + 11 + 2 + 1 // the address's length, the key "multiaddrs", and two RLP headers
 			if !in && size+len(a.Bytes())+overhead <= 300 {
 				t.Fatalf("%s is left out of a record of %d bytes", a, size)
 			}

@@ -51,8 +51,8 @@ func TestSlowReader(t *testing.T) {
 		wantRest(t, slow, string(data))
 	})
 	bubble(t, "at 100 kB/s gets a burst of several buffers whole", func(t *testing.T) {
-		l := new(fakeScope)
-		a, b := connPair(t, l)
+		scope := new(fakeScope)
+		a, b := connPair(t, scope)
 		data := random(12 << 20)
 		s := open(t, a)
 		go func() {
@@ -67,14 +67,14 @@ func TestSlowReader(t *testing.T) {
 			}
 			data = data[n:]
 		}
-		if now, peak := l.buffered(); now != 0 || peak < 3<<20 || peak > 4<<20 {
+		if now, peak := scope.buffered(); now != 0 || peak < 3<<20 || peak > 4<<20 {
 			t.Errorf("%d bytes are buffered, and were at most %d", now, peak)
 		}
 	})
 	for name, readSize := range map[string]int{"that has stopped is reset": 0, "that trickles is reset": 4 << 10} {
 		bubble(t, name, func(t *testing.T) {
-			l := new(fakeScope)
-			a, b := connPair(t, l)
+			scope := new(fakeScope)
+			a, b := connPair(t, scope)
 			s := open(t, a)
 			slow := accept(t, b)
 			failed := make(chan error)
@@ -96,7 +96,7 @@ func TestSlowReader(t *testing.T) {
 			wantReset(t, s)
 			<-failed
 			<-failed
-			if now, _ := l.buffered(); now != 0 {
+			if now, _ := scope.buffered(); now != 0 {
 				t.Errorf("%d bytes are still buffered", now)
 			}
 		})
@@ -105,15 +105,15 @@ func TestSlowReader(t *testing.T) {
 
 func TestMemoryLimits(t *testing.T) {
 	for name, tt := range map[string]struct {
-		scope, want int
-		sizes       []int // the first is the largest, and together they reach the limit
+		scopeLimit, want int
+		sizes            []int // the first is the largest, and together they reach the limit
 	}{
 		"of the connection": {0, 16 << 20, []int{4 << 20, 3 << 20, 3 << 20, 3 << 20, 3 << 20}},
 		"of the scope":      {fixedMemory + 96<<10, 96 << 10, []int{64 << 10, 32 << 10}},
 	} {
 		bubble(t, name+" costs the fullest stream", func(t *testing.T) {
-			l := &fakeScope{limit: tt.scope}
-			a, b := connPair(t, l)
+			scope := &fakeScope{limit: tt.scopeLimit}
+			a, b := connPair(t, scope)
 			var unread []network.MuxedStream
 			for _, size := range tt.sizes {
 				s := open(t, a)
@@ -128,7 +128,7 @@ func TestMemoryLimits(t *testing.T) {
 					t.Errorf("stream %d: %d bytes, %v", i+1, n, err)
 				}
 			}
-			if now, peak := l.buffered(); now != 0 || peak != tt.want {
+			if now, peak := scope.buffered(); now != 0 || peak != tt.want {
 				t.Errorf("%d bytes are buffered, and were at most %d; want 0 and %d", now, peak, tt.want)
 			}
 		})

@@ -29,62 +29,63 @@ type fakeScope struct {
 	used, peak int
 }
 
-func (l *fakeScope) BeginSpan() (network.ResourceScopeSpan, error) { return l, nil }
+func (s *fakeScope) BeginSpan() (network.ResourceScopeSpan, error) { return s, nil }
 
-func (l *fakeScope) ReserveMemory(n int, _ uint8) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.limit > 0 && l.used+n > l.limit {
+func (s *fakeScope) ReserveMemory(n int, _ uint8) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.limit > 0 && s.used+n > s.limit {
 		return network.ErrResourceLimitExceeded
 	}
-	l.used += n
-	l.peak = max(l.peak, l.used)
+	s.used += n
+	s.peak = max(s.peak, s.used)
 	return nil
 }
 
-func (l *fakeScope) ReleaseMemory(n int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.used -= n
-	if l.used < 0 {
+func (s *fakeScope) ReleaseMemory(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.used -= n
+	if s.used < 0 {
 		panic("more memory released than reserved")
 	}
 }
 
-func (l *fakeScope) Done() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.used = 0
+func (s *fakeScope) Done() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.used = 0
 }
 
+// fixedMemory is what a connection reserves before it has streams.
 const fixedMemory = readBufferSize + writeBufferSize
 
 // buffered returns the memory that streams hold now, and the most they have held.
-func (l *fakeScope) buffered() (now, peak int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.used - fixedMemory, l.peak - fixedMemory
+func (s *fakeScope) buffered() (now, peak int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.used - fixedMemory, s.peak - fixedMemory
 }
 
-func multiplex(t *testing.T, nc net.Conn, l *fakeScope) network.MuxedConn {
+func multiplex(t *testing.T, nc net.Conn, scope *fakeScope) network.MuxedConn {
 	t.Helper()
-	c, err := Transport{}.NewConn(nc, false, l)
+	c, err := Transport{}.NewConn(nc, false, scope)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		c.Close()
-		if l.used != 0 {
-			t.Errorf("%d bytes are reserved after Close", l.used)
+		if scope.used != 0 {
+			t.Errorf("%d bytes are reserved after Close", scope.used)
 		}
 	})
 	return c
 }
 
-// connPair returns the two ends of a connection. The receiver reserves its memory in l.
-func connPair(t *testing.T, l *fakeScope) (sender, receiver network.MuxedConn) {
+// connPair returns the two ends of a connection. The receiver reserves its memory in scope.
+func connPair(t *testing.T, scope *fakeScope) (sender, receiver network.MuxedConn) {
 	a, b := net.Pipe()
-	return multiplex(t, a, new(fakeScope)), multiplex(t, b, l)
+	return multiplex(t, a, new(fakeScope)), multiplex(t, b, scope)
 }
 
 func open(t *testing.T, c network.MuxedConn) network.MuxedStream {
@@ -137,13 +138,13 @@ type rawPeer struct {
 }
 
 // withStalledPeer returns a connection to a peer that does not read until readLoop is called.
-func withStalledPeer(t *testing.T, l *fakeScope) (network.MuxedConn, *rawPeer) {
+func withStalledPeer(t *testing.T, scope *fakeScope) (network.MuxedConn, *rawPeer) {
 	a, b := net.Pipe()
-	return multiplex(t, a, l), &rawPeer{Conn: b, t: t}
+	return multiplex(t, a, scope), &rawPeer{Conn: b, t: t}
 }
 
-func withRawPeer(t *testing.T, l *fakeScope) (network.MuxedConn, *rawPeer) {
-	c, p := withStalledPeer(t, l)
+func withRawPeer(t *testing.T, scope *fakeScope) (network.MuxedConn, *rawPeer) {
+	c, p := withStalledPeer(t, scope)
 	go p.readLoop()
 	return c, p
 }
@@ -190,6 +191,7 @@ func (p *rawPeer) expect(frames string) {
 	}
 }
 
+// bubble runs f as a subtest in a synctest bubble.
 func bubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }

@@ -39,7 +39,7 @@ func (streamConn) RemoteAddr() net.Addr { return nil }
 func TestStreamBehavesAsNetConn(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		x, y := net.Pipe()
-		a, _ := Transport{}.NewConn(x, false, nil) // only a scope can make it fail
+		a, _ := Transport{}.NewConn(x, false, nil) // cannot fail with a nil scope
 		b, _ := Transport{}.NewConn(y, true, nil)
 		opened, err := a.OpenStream(context.Background())
 		if err != nil {

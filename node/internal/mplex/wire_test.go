@@ -89,8 +89,8 @@ func TestWire(t *testing.T) {
 		}
 	})
 	bubble(t, "CloseRead discards and leaves writing open", func(t *testing.T) {
-		l := new(fakeScope)
-		c, p := withRawPeer(t, l)
+		scope := new(fakeScope)
+		c, p := withRawPeer(t, scope)
 		p.send("00 00  02 01 61")
 		s := accept(t, c)
 		s.CloseRead()
@@ -98,7 +98,7 @@ func TestWire(t *testing.T) {
 		wantReset(t, s)
 		write(t, s, []byte("c"))
 		p.expect("01 01 63")
-		if now, _ := l.buffered(); now != 0 {
+		if now, _ := scope.buffered(); now != 0 {
 			t.Errorf("%d bytes are buffered", now)
 		}
 	})
@@ -113,10 +113,10 @@ func TestWire(t *testing.T) {
 		wantReset(t, cut)
 	})
 	bubble(t, "the largest frame takes memory as it arrives", func(t *testing.T) {
-		l := new(fakeScope)
-		c, p := withRawPeer(t, l)
+		scope := new(fakeScope)
+		c, p := withRawPeer(t, scope)
 		p.send("00 00  02 808040 78")
-		if now, _ := l.buffered(); now != blockSize {
+		if now, _ := scope.buffered(); now != blockSize {
 			t.Errorf("%d bytes are reserved for one", now)
 		}
 		write(t, p, []byte(strings.Repeat("x", 1<<20-1)))
@@ -197,17 +197,17 @@ func FuzzReceive(f *testing.F) {
 	} {
 		f.Add(unhex(seed), uint8(3))
 	}
-	f.Fuzz(func(t *testing.T, input []byte, piece uint8) {
+	f.Fuzz(func(t *testing.T, input []byte, chunkSize uint8) {
 		if len(input) > 2000 { // shorter inputs cannot reach the limit on streams
 			return
 		}
 		want, valid := interpret(input)
 		synctest.Test(t, func(t *testing.T) {
-			l := new(fakeScope)
-			c, p := withRawPeer(t, l)
+			scope := new(fakeScope)
+			c, p := withRawPeer(t, scope)
 			ours := open(t, c)
 			for rest := input; len(rest) > 0; {
-				n, err := p.Write(rest[:min(len(rest), int(piece)+1)])
+				n, err := p.Write(rest[:min(len(rest), int(chunkSize)+1)])
 				if err != nil {
 					break
 				}
@@ -231,7 +231,7 @@ func FuzzReceive(f *testing.F) {
 				w.check(t, s)
 				s.Close()
 			}
-			if now, _ := l.buffered(); now != 0 || len(c.(*conn).streams) != 0 {
+			if now, _ := scope.buffered(); now != 0 || len(c.(*conn).streams) != 0 {
 				t.Errorf("%d bytes and %d streams are left", now, len(c.(*conn).streams))
 			}
 		})
