@@ -77,7 +77,7 @@ func TestStartFailures(t *testing.T) {
 }
 
 // A second node cannot listen on a port that is in use, as it could if both nodes enabled port reuse.
-func TestAddressOfAnotherNode(t *testing.T) {
+func TestTwoNodesCannotShareAPort(t *testing.T) {
 	for _, listen := range []string{loopback, "/ip4/127.0.0.1/tcp/0/ws", "/ip4/127.0.0.1/udp/0/quic-v1"} {
 		owner := run(t, Options{Listen: []string{listen}})
 		address := owner.AddrInfo().Addrs[0].String()

@@ -151,7 +151,7 @@ func TestResourceLimitsAllowMaxConns(t *testing.T) {
 	check("dial of a full node", n, err)
 }
 
-func TestQUICRetryFollowsTheLimit(t *testing.T) {
+func TestQUICRetryThresholdScalesWithConnsPerIP(t *testing.T) {
 	m := managerOf(t, HostOptions(Options{ConnsPerIP: DefaultConnsPerIP}))
 	for i := range DefaultConnsPerIP / 2 {
 		if m.VerifySourceAddress(&net.UDPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 4000 + i}) {

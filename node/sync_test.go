@@ -89,7 +89,7 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 }
 
 // Messages of a topic that is not joined are not compared. Once it is joined, all are fetched, however old they are.
-func TestSyncJoinsLater(t *testing.T) {
+func TestSyncFetchesTopicJoinedLater(t *testing.T) {
 	const messages = 5
 	oa, oc := withSync("memory"), withSync("memory")
 	oa.Relay.Topics = append(oa.Relay.Topics, shard1)

@@ -155,7 +155,7 @@ func TestMessageThatIsStoredAlreadyIsUnskipped(t *testing.T) {
 }
 
 // Nodes of different releases must interoperate, so the wire format is fixed. A malformed request ends its stream.
-func TestBytes(t *testing.T) {
+func TestConfirmWireFormat(t *testing.T) {
 	h, env := new(fakeNode), seal(t, topic, &pb.WakuMessage{Timestamp: new(int64(258))})
 	c, hash := h.serve(t), keyOf(env).Hash
 	for _, x := range []struct{ request, answer string }{

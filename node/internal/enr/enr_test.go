@@ -180,7 +180,7 @@ func TestSign(t *testing.T) {
 }
 
 // Each address is either in the record or reported as omitted, and none is omitted that would have fitted.
-func TestSize(t *testing.T) {
+func TestSignOmitsOnlyAddressesThatDoNotFit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Record{Seq: rapid.Uint64().Draw(t, "seq"), Shards: firstShards(rapid.IntRange(0, 70).Draw(t, "shards"))}
 		for i, n := range rapid.SliceOfN(rapid.IntRange(1, 250), 0, 12).Draw(t, "names") {
