@@ -50,7 +50,7 @@ func testArchive(t *testing.T, name string, path relay.Path) {
 	}}
 	nodeA, nodeB := run(t, a), run(t, b)
 	connect(t, nodeA, nodeB, shard0)
-	// The subtests of all paths share one database, so each path publishes different messages.
+	// A file or PostgreSQL database keeps the messages of earlier paths, so each path publishes different ones.
 	want := publish(t, nodeA, shard0, int(path)*n, (int(path)+1)*n)
 	for _, stage := range []keyChan{first, second} {
 		if diff := cmp.Diff(want, stage.take(t, n)); diff != "" {
@@ -179,6 +179,7 @@ func TestLockedOrIncompatibleArchiveIsRefused(t *testing.T) {
 	run(t, o)
 }
 
+// Messages that disappear from the archive, as with a failing disk, are removed from the sync set.
 func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "archive.db")
 	o := options(shard0)
