@@ -227,6 +227,7 @@ func TestRetention(t *testing.T) {
 	}
 }
 
+// Messages from far in the past or the future are published, but neither stored nor delivered.
 func TestArchiveWindow(t *testing.T) {
 	o := options(shard0)
 	o.Archive = "memory"
@@ -234,8 +235,9 @@ func TestArchiveWindow(t *testing.T) {
 	o.ArchiveWindow = time.Hour
 	n := run(t, o)
 	publish(t, n, shard0, 0, 2) // with timestamps in 1970
+	send(t, n, aheadBy(2, 2*time.Hour))
 	n.stop(t)
-	if s := n.Relay().Stats()[0]; s.Published != 2 || s.Delivered != 0 || s.Causes[relay.DropStore] != 2 {
-		t.Errorf("published %d, delivered %d, dropped %d, want 2, 0, 2", s.Published, s.Delivered, s.Causes[relay.DropStore])
+	if s := n.Relay().Stats()[0]; s.Published != 3 || s.Delivered != 0 || s.Causes[relay.DropStore] != 3 {
+		t.Errorf("published %d, delivered %d, dropped %d, want 3, 0, 3", s.Published, s.Delivered, s.Causes[relay.DropStore])
 	}
 }
