@@ -98,7 +98,7 @@ func TestMplexIsTheLastResort(t *testing.T) {
 		if err := a.Connect(ctx, b.AddrInfo()); err != nil {
 			t.Fatal(err)
 		}
-		if got := connections(a)[0].StreamMultiplexer; got != yamux.ID {
+		if got := connections(t, a)[0].StreamMultiplexer; got != yamux.ID {
 			t.Errorf("two Waku nodes use %s over %s", got, security)
 		}
 	}

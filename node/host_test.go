@@ -39,7 +39,7 @@ func TestSecurity(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, c := range connections(a) {
+			for _, c := range connections(t, a) {
 				if c.Security != tt.want || c.StreamMultiplexer != "/yamux/1.0.0" {
 					t.Errorf("connection %+v, want %s over yamux", c, tt.want)
 				}
@@ -48,9 +48,14 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-func connections(n *running) (states []network.ConnectionState) {
+// connections returns the states of n's connections, and fails the test if there are none.
+func connections(t *testing.T, n *running) (states []network.ConnectionState) {
+	t.Helper()
 	for _, c := range n.host.Network().Conns() {
 		states = append(states, c.ConnState())
+	}
+	if len(states) == 0 {
+		t.Fatal("the node has no connections")
 	}
 	return states
 }
