@@ -17,10 +17,10 @@ func outgoing(id byte) delivery.Claimed {
 	return delivery.Claimed{Entry: delivery.Entry{Topic: "out", Data: []byte{id}}, ID: int64(id), Attempt: 1}
 }
 
-// runFor runs d for a time.
-func runFor(t *testing.T, d *delivery.Delivery[string], length time.Duration, publish delivery.Publisher) {
+// runFor runs d for the given duration.
+func runFor(t *testing.T, d *delivery.Delivery[string], duration time.Duration, publish delivery.Publisher) {
 	t.Helper()
-	ctx, end := context.WithTimeout(t.Context(), length)
+	ctx, end := context.WithTimeout(t.Context(), duration)
 	defer end()
 	if err := d.Run(ctx, publish); err != nil {
 		t.Error(err)
@@ -30,7 +30,7 @@ func runFor(t *testing.T, d *delivery.Delivery[string], length time.Duration, pu
 // A Publisher that ignores its context costs its own message an attempt, and holds up neither the others nor Run.
 func TestHangingPublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u := &unreliable{messages: []delivery.Claimed{outgoing(1), outgoing(2)}}
+		u := &fakeDB{messages: []delivery.Claimed{outgoing(1), outgoing(2)}}
 		d := u.delivery(t, delivery.Options{Workers: 1})
 		runFor(t, d, time.Second, func(context.Context, string, []byte) error { <-t.Context().Done(); return nil })
 		if len(u.settled) != 2 || u.settled[1].Action != delivery.Retry || !strings.Contains(u.settled[1].Reason, "Options.Timeout") ||
@@ -43,48 +43,48 @@ func TestHangingPublisher(t *testing.T) {
 	})
 }
 
-// Claims stop while too many calls hang, and go on when these have returned.
+// Run stops claiming while too many calls hang, and resumes when those calls have returned.
 func TestHungCallsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u := new(unreliable)
-		var enough atomic.Bool
+		u := new(fakeDB)
+		var stopRefilling atomic.Bool
 		u.claimed = func() {
-			if !enough.Load() {
+			if !stopRefilling.Load() {
 				u.change(func() { u.messages = append(u.messages, outgoing(1)) })
 			}
 		}
 		u.claimed()
 		d := u.delivery(t, delivery.Options{Workers: 1, Timeout: time.Second, Poll: time.Minute})
-		answer := make(chan struct{})
+		unblock := make(chan struct{})
 		time.AfterFunc(time.Hour, func() {
 			if n := d.Stats().Hung; n != 1000 {
 				t.Errorf("%d calls hang, want 1000", n)
 			}
-			enough.Store(true)
-			close(answer)
+			stopRefilling.Store(true)
+			close(unblock)
 		})
-		runFor(t, d, 2*time.Hour, func(context.Context, string, []byte) error { <-answer; return nil })
+		runFor(t, d, 2*time.Hour, func(context.Context, string, []byte) error { <-unblock; return nil })
 		if s := d.Stats(); s.Hung != 0 || s.Completed != 1 {
 			t.Errorf("got stats %+v, want no hanging call and the last message completed", s)
 		}
 	})
 }
 
-// transacting is an unreliable database that calls before ahead of each transaction.
-type transacting struct {
-	*unreliable
+// hookedDB calls its function before at the start of each transaction.
+type hookedDB struct {
+	*fakeDB
 	before func()
 }
 
-func (s transacting) Transact(ctx context.Context, write func(string) error) error {
+func (s hookedDB) Transact(ctx context.Context, write func(string) error) error {
 	if s.before(); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return s.unreliable.Transact(ctx, write)
+	return s.fakeDB.Transact(ctx, write)
 }
 
-// inbox returns a Delivery with one worker, and one message for a handler.
-func (s transacting) inbox(t *testing.T, h delivery.Handler[string]) *delivery.Delivery[string] {
+// inbox returns a Delivery with one worker, the handler h and one pending message.
+func (s hookedDB) inbox(t *testing.T, h delivery.Handler[string]) *delivery.Delivery[string] {
 	t.Helper()
 	s.messages = []delivery.Claimed{{Entry: delivery.Entry{Topic: "in", Data: sealed(t, "order").Bytes()}, ID: 1, Attempt: 1}}
 	d, err := delivery.New(s, delivery.Options{Consumer: "test", Workers: 1})
@@ -100,18 +100,19 @@ func (s transacting) inbox(t *testing.T, h delivery.Handler[string]) *delivery.D
 
 // A transaction that never answers, whatever its context says, does not cost the message an attempt.
 func TestDatabaseNeverAnswers(t *testing.T) {
-	for hangs, want := range map[int64]delivery.Action{1: delivery.Done, 2: delivery.Release} { // the claim's, the handler's
+	// Transaction 1 claims the message, and transaction 2 runs its handler.
+	for hungTx, want := range map[int64]delivery.Action{1: delivery.Done, 2: delivery.Release} {
 		synctest.Test(t, func(t *testing.T) {
 			var transactions atomic.Int64
-			db := transacting{new(unreliable), func() {
-				if transactions.Add(1) == hangs {
+			db := hookedDB{new(fakeDB), func() {
+				if transactions.Add(1) == hungTx {
 					<-t.Context().Done()
 				}
 			}}
 			d := db.inbox(t, func(context.Context, string, delivery.Message) error { return nil })
 			runFor(t, d, 2*delivery.DefaultTimeout, nil)
 			if !slices.Equal(db.settled, []delivery.Outcome{{ID: 1, Action: want}}) || d.Stats().Hung != 1 {
-				t.Errorf("transaction %d hangs: got outcomes %+v and stats %+v", hangs, db.settled, d.Stats())
+				t.Errorf("transaction %d hangs: got outcomes %+v and stats %+v", hungTx, db.settled, d.Stats())
 			}
 		})
 	}
@@ -120,7 +121,7 @@ func TestDatabaseNeverAnswers(t *testing.T) {
 // The wait for a connection or for SQLite's write lock is not taken from a handler's time.
 func TestSlowBegin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := transacting{new(unreliable), func() { time.Sleep(delivery.DefaultTimeout / 2) }}
+		db := hookedDB{new(fakeDB), func() { time.Sleep(delivery.DefaultTimeout / 2) }}
 		var left time.Duration
 		runFor(t, db.inbox(t, func(ctx context.Context, _ string, _ delivery.Message) error {
 			deadline, _ := ctx.Deadline()
@@ -133,10 +134,10 @@ func TestSlowBegin(t *testing.T) {
 	})
 }
 
-// A handler that always gives way is run a few times with pauses, and then its message waits in the queue.
+// A handler that always returns ErrGaveWay is run a few times with pauses, and then its message is postponed.
 func TestAlwaysGivingWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := transacting{new(unreliable), func() {}}
+		db := hookedDB{new(fakeDB), func() {}}
 		var runs []time.Time
 		runFor(t, db.inbox(t, func(context.Context, string, delivery.Message) error {
 			runs = append(runs, time.Now())
@@ -152,13 +153,13 @@ func TestAlwaysGivingWay(t *testing.T) {
 	})
 }
 
-// renewing is an unreliable database whose renewals wait until a channel is closed.
-type renewing struct {
-	*unreliable
+// slowRenewalDB blocks renewals of leases until free is closed.
+type slowRenewalDB struct {
+	*fakeDB
 	free chan struct{}
 }
 
-func (r renewing) Renew(ctx context.Context, _ int64, _ time.Duration) error {
+func (r slowRenewalDB) Renew(ctx context.Context, _ int64, _ time.Duration) error {
 	select {
 	case <-r.free:
 		return nil
@@ -167,10 +168,11 @@ func (r renewing) Renew(ctx context.Context, _ int64, _ time.Duration) error {
 	}
 }
 
-// While a renewal waits for the database, a process would take its own messages for abandoned: it claims none.
+// A process claims nothing while a lease renewal waits for the database, or it would take its own messages for
+// abandoned.
 func TestNoClaimBeforeRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := renewing{&unreliable{messages: []delivery.Claimed{outgoing(1)}}, make(chan struct{})}
+		db := slowRenewalDB{&fakeDB{messages: []delivery.Claimed{outgoing(1)}}, make(chan struct{})}
 		d, err := delivery.New(db, delivery.Options{Consumer: "test", Lease: time.Second})
 		if err != nil || d.Migrate(t.Context()) != nil {
 			t.Fatal("no delivery: ", err)

@@ -19,19 +19,19 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// cycling is a database with an endless queue, in which a test can roll the next handler back for a lock cycle.
-type cycling struct {
-	*unreliable
+// endlessDB has an endless queue. A test can make it roll back the next handler, as if for a lock cycle.
+type endlessDB struct {
+	*fakeDB
 	data  []byte
 	ids   atomic.Int64
-	cause atomic.Pointer[error] // of the next rollback
+	cause atomic.Pointer[error] // if set, rolls back the next handler
 }
 
-func (c *cycling) Claim(context.Context, string, int64, delivery.Claim) ([]delivery.Claimed, error) {
+func (c *endlessDB) Claim(context.Context, string, int64, delivery.Claim) ([]delivery.Claimed, error) {
 	return []delivery.Claimed{{Entry: delivery.Entry{Topic: "in", Data: c.data}, ID: c.ids.Add(1), Attempt: 1}}, nil
 }
 
-func (c *cycling) Transact(ctx context.Context, write func(string) error) error {
+func (c *endlessDB) Transact(ctx context.Context, write func(string) error) error {
 	if t, ok := handling.Of(ctx); ok {
 		if cause := c.cause.Swap(nil); cause != nil {
 			t.RollBack(*cause)
@@ -41,8 +41,8 @@ func (c *cycling) Transact(ctx context.Context, write func(string) error) error 
 	return write("")
 }
 
-// After a lock cycle, handlers run one at a time for 5 s, even if one of them keeps the turn for longer. If the database
-// has not confirmed the cycle, they do so for a minute.
+// After a lock cycle, handlers run one at a time for a cooldown of 5 s, even if one handler takes longer than that. The
+// cooldown is a minute if the database has not confirmed the cycle.
 func TestCooldown(t *testing.T) {
 	confirmed, unconfirmed := perpool.ErrFull, errors.Join(perpool.ErrFull, handling.ErrUnconfirmed)
 	t.Run("short handlers", func(t *testing.T) { testCooldown(t, time.Second, 5*time.Second, confirmed, nil) })
@@ -51,21 +51,21 @@ func TestCooldown(t *testing.T) {
 	t.Run("unconfirmed, then confirmed", func(t *testing.T) { testCooldown(t, time.Second, time.Minute, unconfirmed, confirmed) })
 }
 
-// testCooldown rolls a handler back with a cause, and another 2 s later if there is a next one. The handler
-// that gets the first turn takes the time first.
-func testCooldown(t *testing.T, first, lasts time.Duration, cause, next error) {
+// testCooldown rolls a handler back with cause, and 2 s later another with nextCause, unless that is nil. The first
+// handler of the cooldown runs for firstDuration.
+func testCooldown(t *testing.T, firstDuration, wantCooldown time.Duration, cause, nextCause error) {
 	synctest.Test(t, func(t *testing.T) {
-		db := &cycling{unreliable: new(unreliable), data: sealed(t, "order").Bytes()}
+		db := &endlessDB{fakeDB: new(fakeDB), data: sealed(t, "order").Bytes()}
 		d, err := delivery.New(db, delivery.Options{Consumer: "test", Logger: slog.New(slog.DiscardHandler)})
 		must(t, errors.Join(err, d.Migrate(t.Context())))
 		var running atomic.Int64
-		var taken atomic.Bool // the first turn
-		cycle := time.Now().Add(2 * time.Second)
+		var firstStarted atomic.Bool
+		cycleAt := time.Now().Add(2 * time.Second)
 		d.Handle("in", func(context.Context, string, delivery.Message) error {
 			running.Add(1)
 			defer running.Add(-1)
-			if time.Now().After(cycle) && !taken.Swap(true) {
-				time.Sleep(first)
+			if time.Now().After(cycleAt) && !firstStarted.Swap(true) {
+				time.Sleep(firstDuration)
 				return nil
 			}
 			time.Sleep(time.Second)
@@ -82,41 +82,41 @@ func testCooldown(t *testing.T, first, lasts time.Duration, cause, next error) {
 			requireRunning(1500*time.Millisecond, delivery.DefaultWorkers)
 			db.cause.Store(&cause)
 			requireRunning(2*time.Second, 1)
-			if next != nil {
-				db.cause.Store(&next)
+			if nextCause != nil {
+				db.cause.Store(&nextCause)
 			}
-			requireRunning(lasts-1600*time.Millisecond, 1)
+			requireRunning(wantCooldown-1600*time.Millisecond, 1)
 			requireRunning(time.Second, delivery.DefaultWorkers)
 		}()
 		runFor(t, d, 2*time.Minute, nil)
 	})
 }
 
-// unused is a driver whose connections are only taken and given back.
-type unused struct {
+// stubDriver is a driver whose connections are only taken and given back.
+type stubDriver struct {
 	driver.Connector
 	driver.Conn
 }
 
-func (unused) Connect(context.Context) (driver.Conn, error) { return unused{}, nil }
-func (unused) Close() error                                 { return nil }
+func (stubDriver) Connect(context.Context) (driver.Conn, error) { return stubDriver{}, nil }
+func (stubDriver) Close() error                                 { return nil }
 
-// mute is a database with a bounded pool and one row, which cannot be asked who waits for the row's lock.
-type mute struct {
-	*cycling
+// opaqueLockDB has a bounded pool and one row. It cannot report who waits for the row's lock.
+type opaqueLockDB struct {
+	*endlessDB
 	pool *sql.DB
 	row  chan struct{} // holds a value while the row is locked
 }
 
-func (m mute) Transact(ctx context.Context, write func(string) error) error {
-	return m.connected(ctx, func() error {
+func (m opaqueLockDB) Transact(ctx context.Context, write func(string) error) error {
+	return m.withConn(ctx, func() error {
 		defer perpool.Watch{Pool: perpool.SQL{DB: m.pool}}.Start(ctx)()
 		return write("")
 	})
 }
 
-// connected runs f with a connection of the pool.
-func (m mute) connected(ctx context.Context, f func() error) error {
+// withConn runs f with a connection of the pool.
+func (m opaqueLockDB) withConn(ctx context.Context, f func() error) error {
 	conn, err := m.pool.Conn(ctx)
 	if err != nil {
 		return err
@@ -125,8 +125,8 @@ func (m mute) connected(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// locked runs f with the lock of the row.
-func (m mute) locked(ctx context.Context, f func() error) error {
+// withRowLock runs f with the lock of the row.
+func (m opaqueLockDB) withRowLock(ctx context.Context, f func() error) error {
 	select {
 	case m.row <- struct{}{}:
 		defer func() { <-m.row }()
@@ -141,16 +141,16 @@ func (m mute) locked(ctx context.Context, f func() error) error {
 func TestUnconfirmedCyclesEnd(t *testing.T) {
 	const settling, observed, writeEvery = 25 * time.Second, 30 * time.Second, 400 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		db := mute{&cycling{unreliable: new(unreliable), data: sealed(t, "order").Bytes()}, sql.OpenDB(unused{}), make(chan struct{}, 1)}
+		db := opaqueLockDB{&endlessDB{fakeDB: new(fakeDB), data: sealed(t, "order").Bytes()}, sql.OpenDB(stubDriver{}), make(chan struct{}, 1)}
 		defer db.pool.Close()
 		db.pool.SetMaxOpenConns(5)
 		d, err := delivery.New(db, delivery.Options{Consumer: "test", Logger: slog.New(slog.DiscardHandler)})
 		must(t, errors.Join(err, d.Migrate(t.Context())))
 		statement := func() error { return nil }
 		d.Handle("in", func(ctx context.Context, _ string, _ delivery.Message) error {
-			return db.locked(ctx, func() error {
+			return db.withRowLock(ctx, func() error {
 				time.Sleep(100 * time.Millisecond)
-				return db.connected(ctx, statement)
+				return db.withConn(ctx, statement)
 			})
 		})
 
@@ -161,7 +161,7 @@ func TestUnconfirmedCyclesEnd(t *testing.T) {
 			for time.Since(began) < settling+observed && lifecycle.Sleep(t.Context(), writeEvery) == nil {
 				application.Go(func() {
 					sent := time.Now()
-					err := db.connected(t.Context(), func() error { return db.locked(t.Context(), statement) })
+					err := db.withConn(t.Context(), func() error { return db.withRowLock(t.Context(), statement) })
 					if sent.Sub(began) > settling && (err != nil || time.Since(sent) > 2*time.Second) {
 						slow.Add(1)
 					}
@@ -188,16 +188,16 @@ func TestUnconfirmedCyclesEnd(t *testing.T) {
 	})
 }
 
-// repeating is a database that answers the transactions of handlers with a list of errors.
-type repeating struct {
-	*cycling
+// erroringDB fails the first transactions of handlers with errs, in order.
+type erroringDB struct {
+	*endlessDB
 	errs    []error
-	repeats []int // of each of those transactions
+	repeats []int // Transaction.Repeats of each failed transaction
 	first   handling.Transaction
-	stale   bool // a transaction was told of a cycle before its beginning
+	stale   bool // FollowsCycle has reported a cycle from before its transaction began
 }
 
-func (r *repeating) Transact(ctx context.Context, write func(string) error) error {
+func (r *erroringDB) Transact(ctx context.Context, write func(string) error) error {
 	t, ok := handling.Of(ctx)
 	if !ok || len(r.repeats) == len(r.errs) {
 		time.Sleep(time.Second)
@@ -215,10 +215,11 @@ func (r *repeating) Transact(ctx context.Context, write func(string) error) erro
 	return err
 }
 
-// The time before a rollback grows with each rollback, for as long as it takes, and not with other conflicts.
+// Transaction.Repeats, which lengthens the delay before the next rollback, grows with every rollback for a lock cycle.
+// Other conflicts do not count.
 func TestRollbacksAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := &repeating{cycling: &cycling{unreliable: new(unreliable), data: sealed(t, "order").Bytes()}}
+		db := &erroringDB{endlessDB: &endlessDB{fakeDB: new(fakeDB), data: sealed(t, "order").Bytes()}}
 		db.errs = append([]error{delivery.ErrGaveWay, delivery.ErrGaveWay}, slices.Repeat([]error{perpool.ErrFull}, 10)...)
 		d, err := delivery.New(db, delivery.Options{Consumer: "test", Workers: 1, Logger: slog.New(slog.DiscardHandler)})
 		must(t, errors.Join(err, d.Migrate(t.Context())))

@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// carriedFields omits the fields that the package comment names under Limits.
+// carriedFields returns the fields of WakuMessage, except those that the package comment names under Limits.
 func carriedFields(t *testing.T) []fieldtest.Field {
 	return fieldtest.All(t, "version", "rate_limit_proof", "ephemeral")
 }
@@ -38,7 +38,7 @@ func TestOutgoingCarriesEveryField(t *testing.T) {
 	}
 }
 
-// outgoingOf returns what PublishWith gives the application of m, without its ID.
+// outgoingOf returns the Outgoing that PublishWith passes to the application for m, with its ID cleared.
 func outgoingOf(t *testing.T, m *pb.WakuMessage) (got Outgoing) {
 	t.Helper()
 	data, err := proto.Marshal(m)

@@ -21,12 +21,12 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// write has the application update the stock at each interval. Each request gives up after its deadline.
-func (s *shop) write(interval, deadline time.Duration) {
+// startWriters has the application update the stock at each interval. Each update gives up after timeout.
+func (s *shop) startWriters(interval, timeout time.Duration) {
 	s.background.Go(func() {
 		for lifecycle.Sleep(s.Context(), interval) == nil {
 			s.background.Go(func() {
-				ctx, cancel := context.WithTimeout(s.Context(), deadline)
+				ctx, cancel := context.WithTimeout(s.Context(), timeout)
 				defer cancel()
 				_ = s.inPool(ctx, addStock)
 			})
@@ -44,12 +44,12 @@ func lockAndSleep(d time.Duration) func(context.Context, execute) error {
 	}
 }
 
-// A slow handler looks like a lock cycle. It is rolled back after 1 s and after 2 s, and then has time enough.
+// A slow handler looks like a lock cycle. It is rolled back after 1 s and after 2 s, and its third call completes.
 func TestSlowHandlerCompletes(t *testing.T) {
 	testutil.Slow(t)
 	onPostgres(t, 4, func(s *shop) {
 		d := s.backlog(delivery.Options{}, 1, lockAndSleep(3*time.Second))
-		s.write(100*time.Millisecond, time.Hour)
+		s.startWriters(100*time.Millisecond, time.Hour)
 		s.runUntil(d, func(stats delivery.Stats) bool { return stats.Completed == 1 || s.calls.Load() > 3 })
 		if stats := d.Stats(); stats.Completed != 1 || stats.Failed > 0 || s.calls.Load() > 3 {
 			s.Errorf("got the stats %+v after %d calls, want a completion within 3", stats, s.calls.Load())
@@ -57,24 +57,24 @@ func TestSlowHandlerCompletes(t *testing.T) {
 	})
 }
 
-// Handlers that queue for one row beside a full pool are healthy, although others wait for the locks of each.
+// Handlers that queue for one row while the pool is full are not rolled back, although they block each other.
 func TestHotRowInBusyPool(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	s := shopOnPgx(t, postgrestest.Database(t), 8)
 	d := s.backlog(delivery.Options{Workers: 6}, 18, lockAndSleep(300*time.Millisecond))
-	s.serve(16, 50*time.Millisecond)
+	s.startQueries(16, 50*time.Millisecond)
 	s.drain(d, 18, 0)
 }
 
-// hiddenCycle returns a service whose first call locks the stock and keeps reading through the pool. The
-// application's writers wait for that lock, but give up so soon that the pool never stands still.
+// hiddenCycle returns a service whose first handler call locks the stock and keeps reading through the pool. The
+// application's writers wait for that lock, but time out so soon that the pool keeps freeing connections.
 func (s *shop) hiddenCycle() service {
 	return s.backlog(delivery.Options{}, 1, func(ctx context.Context, inTx execute) error {
 		if err := inTx(ctx, addStock); err != nil || s.calls.Load() > 1 {
 			return err
 		}
-		s.write(50*time.Millisecond, 3*time.Second)
+		s.startWriters(50*time.Millisecond, 3*time.Second)
 		for {
 			if err := s.inPool(ctx, "SELECT n FROM stock"); err != nil {
 				return err
@@ -90,13 +90,13 @@ func TestLockCycleWithDeadlines(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, postgrestest.Database(t), 10)
 			s.drain(s.hiddenCycle(), 1, 1)
-			s.requireAsked()
+			s.requireConfirmedCycle()
 		})
 	}
 }
 
-// opaque hides that its connections are those of pgx, as a tracing driver does.
-type opaque struct{ driver.Connector }
+// opaqueConnector hides that its connections are those of pgx, as a tracing driver does.
+type opaqueConnector struct{ driver.Connector }
 
 type contextConn interface {
 	driver.Conn
@@ -106,7 +106,7 @@ type contextConn interface {
 	driver.SessionResetter
 }
 
-func (o opaque) Connect(ctx context.Context) (driver.Conn, error) {
+func (o opaqueConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := o.Connector.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -114,13 +114,13 @@ func (o opaque) Connect(ctx context.Context) (driver.Conn, error) {
 	return struct{ contextConn }{conn.(contextConn)}, nil
 }
 
-// If the server cannot be asked, such a cycle is logged.
+// If the server cannot be asked about locks, the cycle of hiddenCycle is only logged.
 func TestLockCycleWithDeadlinesWarns(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	config, err := pgx.ParseConfig(postgrestest.Database(t))
 	must(t, err)
-	db := sql.OpenDB(opaque{stdlib.GetConnector(*config)})
+	db := sql.OpenDB(opaqueConnector{stdlib.GetConnector(*config)})
 	s := shopOn(t, db, postgres.NewSQL(db), 10)
 	warned := func() bool { return strings.Contains(s.log.String(), "stays full while a handler runs") }
 	d := s.hiddenCycle()

@@ -9,15 +9,15 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// distant is an unreliable database that needs a quarter of a second to begin a transaction, and counts the rollbacks.
-type distant struct {
-	*unreliable
+// slowBeginDB needs a quarter of a second to begin a transaction, and counts the rollbacks.
+type slowBeginDB struct {
+	*fakeDB
 	rollbacks int
 }
 
-func (d *distant) Transact(ctx context.Context, write func(string) error) error {
+func (d *slowBeginDB) Transact(ctx context.Context, write func(string) error) error {
 	time.Sleep(250 * time.Millisecond)
-	err := d.unreliable.Transact(ctx, write)
+	err := d.fakeDB.Transact(ctx, write)
 	if err != nil {
 		d.rollbacks++
 	}
@@ -35,7 +35,7 @@ func TestEveryTimeoutLeavesTimeToBegin(t *testing.T) {
 
 func expectNoRollback(t *testing.T, timeout time.Duration) {
 	order := delivery.Claimed{Entry: delivery.Entry{Topic: "in", Data: sealed(t, "order").Bytes()}, ID: 1, Attempt: 1}
-	db := &distant{unreliable: &unreliable{messages: []delivery.Claimed{order}}}
+	db := &slowBeginDB{fakeDB: &fakeDB{messages: []delivery.Claimed{order}}}
 	d, err := delivery.New(db, delivery.Options{Consumer: "test", Workers: 1, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)

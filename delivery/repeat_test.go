@@ -14,15 +14,15 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// requeueing is an unreliable database for concurrent writers, in which a released message can be claimed again.
-type requeueing struct {
-	*unreliable
-	all []delivery.Claimed // by id, from 1
+// requeueingDB allows concurrent writers, and lets a released message be claimed again.
+type requeueingDB struct {
+	*fakeDB
+	all []delivery.Claimed // all[i] has the id i+1
 }
 
-func (requeueing) Writers() int { return 2 }
+func (requeueingDB) Writers() int { return 2 }
 
-func (r requeueing) Settle(_ context.Context, _ string, _ int64, outcomes []delivery.Outcome) error {
+func (r requeueingDB) Settle(_ context.Context, _ string, _ int64, outcomes []delivery.Outcome) error {
 	r.change(func() {
 		for _, o := range outcomes {
 			if o.Action == delivery.Release {
@@ -33,51 +33,52 @@ func (r requeueing) Settle(_ context.Context, _ string, _ int64, outcomes []deli
 	return nil
 }
 
-// Three messages are claimed together. Each further call without a failed attempt is counted, and logged with its cause.
+// Three messages are claimed together. A handler call that is repeated without a failed attempt counts in
+// Stats.Repeated, and is logged with its cause.
 func TestRepeatsAreCounted(t *testing.T) {
-	once := func(f func(*testing.T, *unreliable) error) func(*testing.T, *unreliable) error {
+	once := func(f func(*testing.T, *fakeDB) error) func(*testing.T, *fakeDB) error {
 		var done atomic.Bool
-		return func(t *testing.T, u *unreliable) error {
+		return func(t *testing.T, u *fakeDB) error {
 			if done.Swap(true) {
 				return nil
 			}
 			return f(t, u)
 		}
 	}
-	failNext := func(_ *testing.T, u *unreliable) error {
+	failNext := func(_ *testing.T, u *fakeDB) error {
 		u.change(func() { u.fails = 1 })
 		return nil
 	}
 	for _, c := range []struct {
 		name            string
 		batch           int
-		second          func(*testing.T, *unreliable) error // the handler of the second message
+		second          func(*testing.T, *fakeDB) error // the handler of the second message
 		calls, repeated int
 		cause           string
 	}{
-		{name: "slow handler in a batch", batch: 3, calls: 3, second: func(*testing.T, *unreliable) error {
+		{name: "slow handler in a batch", batch: 3, calls: 3, second: func(*testing.T, *fakeDB) error {
 			time.Sleep(30 * time.Second)
 			return nil
 		}},
-		{name: "failed attempt", batch: 3, calls: 3, second: func(*testing.T, *unreliable) error { return errors.New("no") }},
-		{name: "deadlock", calls: 4, repeated: 1, cause: "deadlock", second: once(func(*testing.T, *unreliable) error { return delivery.ErrGaveWay })},
-		{name: "deadlock in a batch", batch: 3, calls: 5, repeated: 2, cause: "deadlock", second: once(func(*testing.T, *unreliable) error {
+		{name: "failed attempt", batch: 3, calls: 3, second: func(*testing.T, *fakeDB) error { return errors.New("no") }},
+		{name: "deadlock", calls: 4, repeated: 1, cause: "deadlock", second: once(func(*testing.T, *fakeDB) error { return delivery.ErrGaveWay })},
+		{name: "deadlock in a batch", batch: 3, calls: 5, repeated: 2, cause: "deadlock", second: once(func(*testing.T, *fakeDB) error {
 			return delivery.ErrGaveWay
 		})},
 		{name: "failed commit of a batch", batch: 3, calls: 6, repeated: 3, cause: "shared transaction", second: once(failNext)},
-		{name: "hanging handler in a batch", batch: 3, calls: 4, repeated: 1, cause: "shared transaction", second: func(t *testing.T, _ *unreliable) error {
+		{name: "hanging handler in a batch", batch: 3, calls: 4, repeated: 1, cause: "shared transaction", second: func(t *testing.T, _ *fakeDB) error {
 			<-t.Context().Done()
 			return nil
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				u := new(unreliable)
+				u := new(fakeDB)
 				for id := range int64(3) {
 					u.messages = append(u.messages, delivery.Claimed{Entry: delivery.Entry{Topic: "in", Data: sealed(t, "order").Bytes()}, ID: id + 1, Attempt: 1})
 				}
 				var log strings.Builder
-				d, err := delivery.New(requeueing{u, slices.Clone(u.messages)}, delivery.Options{Consumer: "test", Batch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				d, err := delivery.New(requeueingDB{u, slices.Clone(u.messages)}, delivery.Options{Consumer: "test", Batch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 				if err := errors.Join(err, d.Migrate(t.Context())); err != nil {
 					t.Fatal(err)
 				}
@@ -104,7 +105,7 @@ func TestRepeatsAreCounted(t *testing.T) {
 // A preparer runs again if the transaction of its handler cannot begin.
 func TestRepeatedPreparerIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := transacting{new(unreliable), func() {}}
+		db := hookedDB{new(fakeDB), func() {}}
 		d := db.inbox(t, func(context.Context, string, delivery.Message) error { return nil })
 		d.Prepare("in", func(context.Context, delivery.Message) (delivery.Handler[string], error) {
 			db.change(func() { db.fails = 1 })

@@ -12,14 +12,14 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
-// scripted is a database whose backlog takes the next value of a script every 15 s, and keeps the last.
-type scripted struct {
+// scriptedDB is a database whose backlog takes the next value of a script every 15 s, and keeps the last.
+type scriptedDB struct {
 	delivery.Database[struct{}]
 	began  time.Time
 	script []backlog
 }
 
-func (s scripted) Status(context.Context) ([]delivery.Status, error) {
+func (s scriptedDB) Status(context.Context) ([]delivery.Status, error) {
 	step := int(time.Since(s.began) / (15 * time.Second))
 	b := s.script[min(step, len(s.script)-1)]
 	return []delivery.Status{
@@ -30,7 +30,7 @@ func (s scripted) Status(context.Context) ([]delivery.Status, error) {
 }
 
 // Stuck returns a message of the inbox that backs off.
-func (scripted) Stuck(_ context.Context, queue int64, _ bool, _ int64, _ int) ([]delivery.Stuck, error) {
+func (scriptedDB) Stuck(_ context.Context, queue int64, _ bool, _ int64, _ int) ([]delivery.Stuck, error) {
 	if queue != 1 {
 		return nil, nil
 	}
@@ -38,13 +38,13 @@ func (scripted) Stuck(_ context.Context, queue int64, _ bool, _ int64, _ int) ([
 	return []delivery.Stuck{{ID: 7, Attempts: 2, Due: time.Now().Add(time.Minute), History: []delivery.Event{failed}}}, nil
 }
 
-// failing is a test that keeps its fatal error.
-type failing struct {
+// fatalRecorder records the message of Fatalf instead of failing the test.
+type fatalRecorder struct {
 	*testing.T
 	failure string
 }
 
-func (f *failing) Fatalf(format string, args ...any) {
+func (f *fatalRecorder) Fatalf(format string, args ...any) {
 	f.failure = fmt.Sprintf(format, args...)
 	runtime.Goexit()
 }
@@ -71,8 +71,8 @@ outbox: 1 pending, 0 dead`
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				test, began := &failing{T: t}, time.Now()
-				q := &queue[struct{}]{T: test, db: scripted{began: began, script: c.script}, consumer: "shop"}
+				test, began := &fatalRecorder{T: t}, time.Now()
+				q := &queue[struct{}]{T: test, db: scriptedDB{began: began, script: c.script}, consumer: "shop"}
 				var waiting sync.WaitGroup
 				waiting.Go(q.waitUntilDone)
 				waiting.Wait()

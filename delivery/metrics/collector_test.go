@@ -19,19 +19,19 @@ import (
 
 var _ metrics.Delivery = (*delivery.Delivery[*sql.Tx])(nil)
 
-// troubled is a Delivery with a different number in each field.
-type troubled struct{ status, diagnose error }
+// fakeDelivery reports a different number in each field. Its Status and Diagnose return the given errors.
+type fakeDelivery struct{ statusErr, diagnoseErr error }
 
-func (troubled) Stats() delivery.Stats {
+func (fakeDelivery) Stats() delivery.Stats {
 	return delivery.Stats{Accepted: 1, Duplicates: 2, Conflicts: 3, Completed: 4, Failed: 5, Published: 6, Confirmed: 7, Hung: 8, Repeated: 15}
 }
 
-func (d troubled) Status(context.Context) (in, out delivery.Status, err error) {
-	return delivery.Status{Pending: 9, Retries: 10, Dead: 11, Oldest: 12e9}, delivery.Status{Queue: delivery.Queue{Outgoing: true}}, d.status
+func (d fakeDelivery) Status(context.Context) (in, out delivery.Status, err error) {
+	return delivery.Status{Pending: 9, Retries: 10, Dead: 11, Oldest: 12e9}, delivery.Status{Queue: delivery.Queue{Outgoing: true}}, d.statusErr
 }
 
-func (d troubled) Diagnose(context.Context, delivery.Status) (delivery.Health, error) {
-	return delivery.Health{Unconfirmed: 13, Stalled: 14, Trouble: delivery.Trouble{Cause: delivery.CauseFailing}}, d.diagnose
+func (d fakeDelivery) Diagnose(context.Context, delivery.Status) (delivery.Health, error) {
+	return delivery.Health{Unconfirmed: 13, Stalled: 14, Trouble: delivery.Trouble{Cause: delivery.CauseFailing}}, d.diagnoseErr
 }
 
 func TestCollector(t *testing.T) {
@@ -47,12 +47,12 @@ func TestCollector(t *testing.T) {
 	health := []string{
 		`unconfirmed_messages 13`, `stalled_messages{cause="failing",queue="incoming"} 14`, `stalled_messages{cause="no_process",queue="incoming"} 0`,
 	}
-	away := errors.New("database is away")
+	awayErr := errors.New("database is away")
 	for _, c := range []struct {
-		delivery troubled
-		groups   int // of counts, queues and health that are there
+		delivery fakeDelivery
+		groups   int // how many of counts, queues and health, in this order, are exported
 		warns    bool
-	}{{troubled{}, 3, false}, {troubled{diagnose: errors.ErrUnsupported}, 2, false}, {troubled{diagnose: away}, 2, true}, {troubled{status: away}, 1, true}} {
+	}{{fakeDelivery{}, 3, false}, {fakeDelivery{diagnoseErr: errors.ErrUnsupported}, 2, false}, {fakeDelivery{diagnoseErr: awayErr}, 2, true}, {fakeDelivery{statusErr: awayErr}, 1, true}} {
 		var log strings.Builder
 		registry, page := prometheus.NewPedanticRegistry(), httptest.NewRecorder()
 		registry.MustRegister(metrics.Collector{Delivery: c.delivery, Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -71,7 +71,7 @@ func TestCollector(t *testing.T) {
 		if !strings.Contains(page.Body.String(), up) {
 			t.Errorf("%+v: %q is missing", c.delivery, up)
 		}
-		if strings.Contains(log.String(), away.Error()) != c.warns {
+		if strings.Contains(log.String(), awayErr.Error()) != c.warns {
 			t.Errorf("%+v: got the log %q", c.delivery, &log)
 		}
 	}

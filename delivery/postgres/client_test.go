@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// patience bounds the wait for what must happen within a second or two.
-const patience = 30 * time.Second
+// waitTimeout bounds the wait for what must happen within a second or two.
+const waitTimeout = 30 * time.Second
 
 // database is what both kinds of Database implement.
 type database[Tx any] interface {
@@ -97,7 +97,7 @@ type app[Tx any] struct {
 	client[Tx]
 	t     *testing.T
 	db    database[Tx]
-	begin func(write func(Tx) error) error // runs a transaction that the package has not begun
+	begin func(write func(Tx) error) error // runs write in the application's own transaction
 	queue int64
 }
 
@@ -120,26 +120,26 @@ func (c client[Tx]) start(t *testing.T, url string) *app[Tx] {
 
 func (a *app[Tx]) migrate() *app[Tx] {
 	a.t.Helper()
-	check(a.t, a.db.Migrate(patient(a.t)))
+	check(a.t, a.db.Migrate(waitContext(a.t)))
 	q, err := a.db.Queue(a.t.Context(), "test", false)
 	check(a.t, err)
 	a.queue = q.ID
 	return a
 }
 
-func patient(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func waitContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// run commits statements.
+// run executes sql in a transaction and commits it.
 func (a *app[Tx]) run(sql string) {
 	a.t.Helper()
-	check(a.t, a.begin(func(tx Tx) error { return a.exec(patient(a.t), tx, sql) }))
+	check(a.t, a.begin(func(tx Tx) error { return a.exec(waitContext(a.t), tx, sql) }))
 }
 
-// require compares the first column of a query, formatted as a slice.
+// require checks that the first column of a query, printed as a slice, equals want.
 func (a *app[Tx]) require(sql, want string) {
 	a.t.Helper()
 	check(a.t, a.begin(func(tx Tx) error { a.requireIn(tx, sql, want); return nil }))
@@ -154,12 +154,12 @@ func (a *app[Tx]) requireIn(tx Tx, sql, want string) {
 
 func (a *app[Tx]) accept(n byte) delivery.Receipt {
 	a.t.Helper()
-	receipts, err := a.db.Accept(patient(a.t), a.queue, func() []delivery.Entry { return []delivery.Entry{entry(n)} })
+	receipts, err := a.db.Accept(waitContext(a.t), a.queue, func() []delivery.Entry { return []delivery.Entry{entry(n)} })
 	check(a.t, err)
 	return receipts[0]
 }
 
-// token is that of every claim of lease.
+// token is the claim token that app.lease uses.
 const token = 7
 
 // lease accepts a message and claims it.
@@ -173,17 +173,17 @@ func (a *app[Tx]) lease(n byte) (id int64) {
 	return id
 }
 
-// complete handles a leased message, for which it waits if another transaction holds it.
+// complete completes a leased message. It waits if another transaction holds the message.
 func (a *app[Tx]) complete(id int64) {
 	a.t.Helper()
 	called := false
-	check(a.t, a.db.TransactMessage(patient(a.t), token, id, func(Tx) error { called = true; return nil }))
+	check(a.t, a.db.TransactMessage(waitContext(a.t), token, id, func(Tx) error { called = true; return nil }))
 	if !called {
 		a.t.Errorf("message %d is no longer leased", id)
 	}
 }
 
-// transaction begins a transaction that holds a leased message.
+// transaction runs write in a transaction that holds the leased message id.
 type transaction[Tx any] func(a *app[Tx], ctx context.Context, id int64, write func(Tx) error) error
 
 // transactions returns each kind of transaction by its name.

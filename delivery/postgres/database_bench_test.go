@@ -17,8 +17,8 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// launch returns a pool of connections to a new server that fsyncs.
-func launch(b *testing.B, connections int32) *pgxpool.Pool {
+// launchServer returns a pool of connections to a new server that fsyncs.
+func launchServer(b *testing.B, connections int32) *pgxpool.Pool {
 	b.Helper()
 	server, err := postgrestest.Options{Sync: true}.Launch(b.Context())
 	if err != nil {
@@ -45,7 +45,7 @@ func launch(b *testing.B, connections int32) *pgxpool.Pool {
 	return pool
 }
 
-// consumer returns a new consumer in the database of pool, and how many messages it has handled.
+// consumer returns a Delivery for a new consumer in the database of pool.
 func consumer(b *testing.B, pool *pgxpool.Pool, handle delivery.Handler[pgx.Tx]) *delivery.Delivery[pgx.Tx] {
 	b.Helper()
 	d, err := delivery.New(postgres.New(pool), delivery.Options{Consumer: fmt.Sprint(b.Name(), b.N), Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
@@ -63,8 +63,8 @@ func numbered(i int) delivery.Message {
 	return delivery.Message{Topic: "topic", ContentTopic: "/bench/1/message/proto", Payload: make([]byte, 265), Timestamp: int64(i + 1)}
 }
 
-// together calls f with 0 to n-1 from several goroutines.
-func together(b *testing.B, callers, n int, f func(i int) error) {
+// inParallel calls f with 0 to n-1 from several goroutines.
+func inParallel(b *testing.B, callers, n int, f func(i int) error) {
 	var next atomic.Int64
 	var wait sync.WaitGroup
 	for range callers {
@@ -82,11 +82,11 @@ func together(b *testing.B, callers, n int, f func(i int) error) {
 
 // BenchmarkAccept compares Accept with one INSERT per message, each in its own transaction.
 func BenchmarkAccept(b *testing.B) {
-	pool := launch(b, 8)
+	pool := launchServer(b, 8)
 	for _, callers := range []int{8, 64} {
 		b.Run(fmt.Sprintf("insert/callers=%d", callers), func(b *testing.B) {
 			m := numbered(0)
-			together(b, callers, b.N, func(i int) error {
+			inParallel(b, callers, b.N, func(i int) error {
 				_, err := pool.Exec(b.Context(), "INSERT INTO effects (message, payload) VALUES ($1, $2)", i, m.Payload)
 				return err
 			})
@@ -95,7 +95,7 @@ func BenchmarkAccept(b *testing.B) {
 		b.Run(fmt.Sprintf("accept/callers=%d", callers), func(b *testing.B) {
 			d := consumer(b, pool, nil)
 			b.ResetTimer()
-			together(b, callers, b.N, func(i int) error { _, err := d.Accept(b.Context(), numbered(i)); return err })
+			inParallel(b, callers, b.N, func(i int) error { _, err := d.Accept(b.Context(), numbered(i)); return err })
 			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "messages/s")
 		})
 	}
@@ -104,7 +104,7 @@ func BenchmarkAccept(b *testing.B) {
 // BenchmarkDrain handles stored messages: with a handler that does nothing, with one that inserts a row, and
 // with one transaction per message.
 func BenchmarkDrain(b *testing.B) {
-	pool := launch(b, 12)
+	pool := launchServer(b, 12)
 	insert := func(ctx context.Context, tx pgx.Tx, m delivery.Message) error {
 		_, err := tx.Exec(ctx, "INSERT INTO effects (message) VALUES ($1)", m.ID)
 		return err
@@ -124,7 +124,7 @@ func BenchmarkDrain(b *testing.B) {
 				handled.Add(1)
 				return c.handle(ctx, tx, m)
 			})
-			together(b, 256, b.N, func(i int) error { _, err := d.Accept(b.Context(), numbered(i)); return err })
+			inParallel(b, 256, b.N, func(i int) error { _, err := d.Accept(b.Context(), numbered(i)); return err })
 			done := make(chan error, 1)
 			b.ResetTimer()
 			go func() { done <- d.Run(ctx, nil) }()
@@ -139,7 +139,7 @@ func BenchmarkDrain(b *testing.B) {
 		})
 	}
 	b.Run("transaction each", func(b *testing.B) {
-		together(b, 12, b.N, func(i int) error {
+		inParallel(b, 12, b.N, func(i int) error {
 			return pgx.BeginFunc(b.Context(), pool, func(tx pgx.Tx) error { return insert(b.Context(), tx, delivery.Message{ID: int64(i)}) })
 		})
 		b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "messages/s")

@@ -13,7 +13,7 @@ const serializable = "&default_transaction_isolation=serializable"
 
 func TestTransactionSettings(t *testing.T) { onBoth(t, transactionSettings, transactionSettings) }
 
-// Handlers have the application's isolation level and its timeouts, where these are lower than their deadline.
+// Handlers get the application's isolation level. They get its timeouts too, where those expire before their deadline.
 func transactionSettings[Tx any](t *testing.T, c client[Tx], url string) {
 	a := c.start(t, url+serializable+"&statement_timeout=2min&pool_max_conns=1")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -73,7 +73,7 @@ func TestOwnStatementsNeverGiveWay(t *testing.T) { onBoth(t, neverGiveWay, never
 
 // Accept waits for a transaction that stores the same message, and then sees its receipt.
 func neverGiveWay[Tx any](t *testing.T, c client[Tx], url string) {
-	a, ctx := c.start(t, url+serializable), patient(t)
+	a, ctx := c.start(t, url+serializable), waitContext(t)
 	var receipts []delivery.Receipt
 	accepted := make(chan error, 1)
 	check(t, a.begin(func(tx Tx) error {
@@ -92,7 +92,7 @@ func neverGiveWay[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 }
 
-// awaitWaiter returns when another session waits for this one.
+// awaitWaiter is a statement that returns once another session waits for a lock of the session that runs it.
 const awaitWaiter = `DO $$ BEGIN
 	WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))) LOOP
 		PERFORM pg_sleep(0.005);
@@ -140,10 +140,10 @@ func transactMessage[Tx any](t *testing.T, c client[Tx], url string) {
 		_ = a.db.TransactMessage(ctx, token, id, func(tx Tx) error { panic(effect(tx)) })
 		t.Error("the panic was lost")
 	}()
-	check(t, a.db.TransactMessage(ctx, token+1, id, effect)) // of a claim that has lost it
+	check(t, a.db.TransactMessage(ctx, token+1, id, effect)) // another claim's token, so effect must not run
 	a.require("SELECT count(*)::text FROM effects UNION ALL SELECT count(*)::text FROM delivery_work", "[0 1]")
 
-	// What a handler sets does not reach the queue.
+	// A handler's settings do not affect the statements that complete its message.
 	check(t, a.db.TransactMessage(ctx, token, id, func(tx Tx) error {
 		return errors.Join(effect(tx), a.exec(ctx, tx, "SET LOCAL search_path = ''; SET LOCAL ROLE pg_monitor; SET TRANSACTION READ ONLY"))
 	}))

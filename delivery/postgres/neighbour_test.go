@@ -24,8 +24,8 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// tablesOf creates the tables in a version of an earlier release, with the queue 1.
-func (a *app[Tx]) tablesOf(version int) {
+// createOldTables creates the tables in an earlier schema version, and the queue with id 1.
+func (a *app[Tx]) createOldTables(version int) {
 	applied := fmt.Sprintf("VALUES (%d, TRUE);", version)
 	statements, _, _ := strings.Cut(a.db.SQL(), applied)
 	a.run(statements + applied + "INSERT INTO delivery_queues (consumer, outgoing) VALUES ('test', FALSE)")
@@ -60,11 +60,11 @@ func TestDocumentedDowngrade(t *testing.T) {
 // oldPut is how every earlier release stores a message without a key.
 const oldPut = `SELECT delivery_put(1, ARRAY[sha256(random()::text::bytea)], '{""}', '{a}', '{orders}', '{a}')`
 
-func TestMigrateBesideBackup(t *testing.T) { onBoth(t, besideBackup, besideBackup) }
+func TestMigrateBesideBackup(t *testing.T) { onBoth(t, duringBackup, duringBackup) }
 
-func besideBackup[Tx any](t *testing.T, c client[Tx], url string) {
-	a, ctx := c.open(t, url, postgres.Options{}, nil), patient(t)
-	a.tablesOf(1)
+func duringBackup[Tx any](t *testing.T, c client[Tx], url string) {
+	a, ctx := c.open(t, url, postgres.Options{}, nil), waitContext(t)
+	a.createOldTables(1)
 	backup, err := connect(t, url).Begin(ctx)
 	check(t, err)
 	defer backup.Rollback(ctx)
@@ -74,20 +74,20 @@ func besideBackup[Tx any](t *testing.T, c client[Tx], url string) {
 	go func() { migrated <- a.db.Migrate(ctx) }()
 	_, err = backup.Exec(ctx, awaitWaiter)
 	check(t, err)
-	a.run(oldPut) // would wait for the backup, behind Migrate
+	a.run(oldPut) // must not queue behind Migrate, which waits for the backup
 	a.require("SELECT max(version_id)::text FROM delivery_version", "[1]")
 	check(t, errors.Join(backup.Rollback(ctx), <-migrated))
 	a.require("SELECT count(*)::text FROM delivery_messages WHERE chosen_key IS NULL", "[1]")
 }
 
-// Processes of the last release, with the documented privileges, go on beside and after the migration. Some store
-// messages, and some lock the tables in the other order, as a handler that enqueues does.
+// Processes of an earlier release, with the documented privileges, keep working during and after the migration. Some
+// store messages, and some lock the tables in the opposite order, as a handler that enqueues does.
 func TestMigrateBesideBusyProcesses(t *testing.T) {
 	t.Parallel()
 	url, role := postgrestest.Database(t), `"app `+rand.Text()+`"`
-	a, ctx := viaPgx.open(t, url, postgres.Options{}, nil), patient(t)
+	a, ctx := viaPgx.open(t, url, postgres.Options{}, nil), waitContext(t)
 	a.run("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
-	a.tablesOf(4)
+	a.createOldTables(4)
 	a.run("CREATE ROLE " + role + ";" + strings.ReplaceAll(documentedGrants(t), "billing_app", role))
 	old := connect(t, url)
 	asOld := func(sql string) error {
@@ -119,7 +119,7 @@ func TestMigrateBesideBusyProcesses(t *testing.T) {
 	running.Wait()
 	check(t, errors.Join(err, handle("")))
 
-	// An exact copy with another key is not lost where this release has accepted the first.
+	// This release accepts a message with a key. The earlier release must still store an exact copy with another key.
 	keyed := entry(1)
 	keyed.ChosenKey, keyed.Exact = "a", delivery.Alias{Identity: delivery.Identity{31: 9}}
 	_, err = a.db.Accept(ctx, 1, func() []delivery.Entry { return []delivery.Entry{keyed} })
@@ -127,7 +127,7 @@ func TestMigrateBesideBusyProcesses(t *testing.T) {
 		'{""}', '{f}', '{1}', ARRAY['\x%s'::bytea], '{""}', '{""}')`, keyed.Exact.Identity))))
 	a.require("SELECT count(*)::text FROM delivery_messages WHERE topic = 'other'", "[1]")
 
-	// Whenever a message was completed, it is purged.
+	// All completed messages are purged, whether they were completed before or after the migration.
 	check(t, asOld("SELECT delivery_purge(1, clock_timestamp(), 1000000)"))
 	a.require("SELECT count(*)::text FROM delivery_messages WHERE id NOT IN (SELECT id FROM delivery_work)", "[0]")
 }
@@ -169,7 +169,7 @@ func TestHandlersReadThroughPoolBelow(t *testing.T) {
 func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 	const messages = 4
 	a := c.start(t, url+"&pool_max_conns=2")
-	ctx, stop := context.WithCancel(patient(t))
+	ctx, stop := context.WithCancel(waitContext(t))
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
@@ -210,7 +210,7 @@ func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 // At REPEATABLE READ, a handler always loses a row to a faster writer.
 func TestEndlessSerializationFailure(t *testing.T) {
 	t.Parallel()
-	url, ctx := postgrestest.Database(t), patient(t)
+	url, ctx := postgrestest.Database(t), waitContext(t)
 	faster := connect(t, url)
 	a := viaPgx.start(t, url+"&default_transaction_isolation=repeatable%20read")
 	a.run("CREATE TABLE stock AS SELECT 0 AS n")
@@ -236,12 +236,12 @@ func TestEndlessSerializationFailure(t *testing.T) {
 	}
 }
 
-// A handler of the last release is at work throughout the migration, and that release confirms a message afterwards.
+// A handler of an earlier release runs throughout the migration, and that release confirms a message afterwards.
 func TestMigrateBesideHandler(t *testing.T) {
 	t.Parallel()
-	url, ctx := postgrestest.Database(t), patient(t)
+	url, ctx := postgrestest.Database(t), waitContext(t)
 	a := viaPgx.open(t, url, postgres.Options{}, nil)
-	a.tablesOf(4)
+	a.createOldTables(4)
 	a.run(strings.Repeat(oldPut+";", 7) + "SELECT delivery_claim(1, 7, 6, '', '1 min')")
 	handler, err := connect(t, url).Begin(ctx)
 	check(t, err)
@@ -273,7 +273,7 @@ func TestMigrateBesideHandler(t *testing.T) {
 // drain has h handle some messages of db with default options, and waits until they are completed without a failure.
 func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
 	t.Helper()
-	ctx, stop := context.WithCancel(patient(t))
+	ctx, stop := context.WithCancel(waitContext(t))
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
@@ -295,7 +295,8 @@ func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h deli
 
 func TestHandlerCallsTransact(t *testing.T) { onBoth(t, callsTransact, callsTransact) }
 
-// The only slot is the handler's. A wrapper that embeds the interface claims through Transact too.
+// The pool has one slot for handlers, and the handler holds it while it calls Transact. With a wrapper that embeds
+// delivery.Database, the claims go through Transact too.
 func callsTransact[Tx any](t *testing.T, c client[Tx], url string) {
 	a := c.start(t, url+"&pool_max_conns=2")
 	type wrapper struct{ delivery.Database[Tx] }
@@ -306,6 +307,7 @@ func callsTransact[Tx any](t *testing.T, c client[Tx], url string) {
 
 func TestSlowHandlerInPoolOfThree(t *testing.T) { onBoth(t, poolOfThree, poolOfThree) }
 
+// A pool of three connections lets two handlers run at once: the first waits for the second.
 func poolOfThree[Tx any](t *testing.T, c client[Tx], url string) {
 	other := make(chan struct{})
 	ran := sync.OnceFunc(func() { close(other) })

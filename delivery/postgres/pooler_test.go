@@ -19,7 +19,8 @@ const (
 
 func TestPgBouncer(t *testing.T) { onBoth(t, pgBouncer, pgBouncer) }
 
-// Processes migrate at once and work in each mode of pgx that keeps nothing in a session, and leave nothing there.
+// Processes migrate concurrently and handle messages in each pgx mode that needs no session state. They must leave no
+// settings, prepared statements or advisory locks in the sessions.
 func pgBouncer[Tx any](t *testing.T, c client[Tx], url string) {
 	pooled := postgrestest.Pooled(t, url, roundRobin, "default_pool_size = 2")
 	var apps []*app[Tx]
@@ -28,7 +29,7 @@ func pgBouncer[Tx any](t *testing.T, c client[Tx], url string) {
 		a := c.open(t, pooled+"&default_query_exec_mode="+mode, postgres.Options{}, nil)
 		apps = append(apps, a)
 		migrating.Go(func() {
-			if err := a.db.Migrate(patient(t)); err != nil {
+			if err := a.db.Migrate(waitContext(t)); err != nil {
 				t.Errorf("%s: %v", mode, err)
 			}
 		})
@@ -37,7 +38,7 @@ func pgBouncer[Tx any](t *testing.T, c client[Tx], url string) {
 	for i, a := range apps {
 		a.migrate().complete(a.lease(byte(i)))
 	}
-	for range 2 { // sessions
+	for range 2 { // once for each server session
 		apps[0].require(`SELECT name FROM pg_settings WHERE source = 'session'
 			AND name NOT IN ('application_name', 'client_encoding', 'DateStyle', 'TimeZone') -- which PgBouncer sets
 			UNION ALL SELECT name FROM pg_prepared_statements
@@ -56,7 +57,7 @@ func pgBouncerPrepared[Tx any](t *testing.T, c client[Tx], url string) {
 			settings = append(settings, "max_prepared_statements = 0")
 		}
 		db := c.open(t, postgrestest.Pooled(t, url, settings...)+"&pool_max_conns=1", postgres.Options{}, nil).db
-		_ = db.Migrate(t.Context()) // prepares them
+		_ = db.Migrate(t.Context()) // prepares the statements
 		if err := db.Migrate(t.Context()); err == nil || !strings.Contains(err.Error(), "default_query_exec_mode=exec") {
 			t.Errorf("got error %v, want one that names the remedy", err)
 		}

@@ -32,7 +32,7 @@ func nameSession(ctx context.Context, conn *pgx.Conn) error {
 // requireHookedOutside opens and closes a connection outside the pool of c, and requires that nameSession has run on it.
 func requireHookedOutside[Tx any](t *testing.T, c client[Tx]) {
 	t.Helper()
-	must(t, c.transact(t.Context(), beginOptions{}, func(Tx) error { return nil })) // shows a sqlClient its driver
+	must(t, c.transact(t.Context(), beginOptions{}, func(Tx) error { return nil })) // lets a sqlClient learn its driver
 	conn, disconnect, err := c.connectOutside(t.Context())
 	must(t, err)
 	defer disconnect()

@@ -45,7 +45,7 @@ func tablesAreFound[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 	a := c.start(t, url)
 	a.accept(1)
-	a.run("CREATE SCHEMA AUTHORIZATION CURRENT_USER") // which the default path has before public
+	a.run("CREATE SCHEMA AUTHORIZATION CURRENT_USER") // this schema precedes public in the default search path
 	if r := c.start(t, url).accept(1); r.Answer != delivery.Duplicate {
 		t.Errorf("behind a new schema the message is %v", r.Answer)
 	}
@@ -88,11 +88,11 @@ func schemaOption[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 }
 
-func TestMigrateBesideOldRelease(t *testing.T) { onBoth(t, besideOldRelease, besideOldRelease) }
+func TestMigrateBesideOldRelease(t *testing.T) { onBoth(t, duringOldMigration, duringOldMigration) }
 
-// The first release migrates to version 1 while it has a lock for its session.
-func besideOldRelease[Tx any](t *testing.T, c client[Tx], url string) {
-	a, ctx := c.open(t, url+serializable, postgres.Options{}, nil), patient(t)
+// The first release migrates to version 1 while it holds a session-level advisory lock. Migrate must wait for it.
+func duringOldMigration[Tx any](t *testing.T, c client[Tx], url string) {
+	a, ctx := c.open(t, url+serializable, postgres.Options{}, nil), waitContext(t)
 	old, err := connect(t, url).Acquire(ctx)
 	check(t, err)
 	defer old.Release()

@@ -11,7 +11,8 @@ import (
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
-// poolBelow is a driver with a pool of its own. It holds a value for each connection that is in use.
+// poolBelow is a driver with its own pool, below that of database/sql. The channel holds a value for each connection in
+// use.
 type poolBelow chan struct{}
 
 type connBelow struct {
@@ -35,7 +36,8 @@ func (c connBelow) Close() error {
 	return nil
 }
 
-// startHandlers has n handlers of Deliveries with four workers take a slot and a connection. It returns how many could.
+// startHandlers has up to n handlers each take a slot from s, as for a Delivery with four workers, and a connection. It
+// returns how many got a slot.
 func startHandlers(t *testing.T, s *handlerSlots, db *sql.DB, n int) (started int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -78,7 +80,7 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-// Connections that the application had during the first count are found by the next.
+// Connections that the application held while the pool was first counted become slots at the next count.
 func TestSlotsAreCountedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		below := make(poolBelow, 5)
@@ -98,7 +100,8 @@ func TestSlotsAreCountedAgain(t *testing.T) {
 	})
 }
 
-// A pool that keeps idle connections is its own, and without a bound it is not counted.
+// A sql.DB that keeps idle connections has no pool below it. If it is unbounded, no connections are opened to count
+// them.
 func TestUnboundedPoolIsNotCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opened := make(poolBelow, 100)

@@ -25,14 +25,14 @@ func TestHandlerIgnoresContext(t *testing.T) { onBoth(t, ignoresContext, ignores
 func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 	a, other := c.start(t, url+"&pool_max_conns=1"), c.start(t, url)
 	a.run("CREATE TABLE effects (n INTEGER)")
-	never := context.Background()
+	uncancelled := context.Background()
 	var n byte
 	for name, transact := range transactions[Tx]() {
 		for doing, hang := range map[string]func(tx Tx, begun func()){
 			"nothing":        func(_ Tx, begun func()) { begun() },
-			"long statement": func(tx Tx, begun func()) { begun(); _ = a.exec(never, tx, "SELECT pg_sleep(600)") },
+			"long statement": func(tx Tx, begun func()) { begun(); _ = a.exec(uncancelled, tx, "SELECT pg_sleep(600)") },
 			"many statements": func(tx Tx, begun func()) {
-				for begun(); a.exec(never, tx, "INSERT INTO effects VALUES (2)") == nil; {
+				for begun(); a.exec(uncancelled, tx, "INSERT INTO effects VALUES (2)") == nil; {
 				}
 			},
 		} {
@@ -40,16 +40,16 @@ func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 			id := a.lease(n)
 			ctx, cancel := context.WithCancel(t.Context())
 			begun, released, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-			var late error
+			var lateErr error
 			go func() {
 				ended <- transact(a, ctx, id, func(tx Tx) error {
-					err := a.exec(never, tx, "INSERT INTO effects VALUES (1)")
+					err := a.exec(uncancelled, tx, "INSERT INTO effects VALUES (1)")
 					hang(tx, func() { close(begun) })
 					select {
 					case <-released:
 					case <-t.Context().Done():
 					}
-					late = a.exec(never, tx, "INSERT INTO effects VALUES (3)")
+					lateErr = a.exec(uncancelled, tx, "INSERT INTO effects VALUES (3)")
 					return err
 				})
 			}()
@@ -60,8 +60,8 @@ func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 			cancel()
 			a.complete(id)
 			close(released)
-			if err := <-ended; !errors.Is(err, context.Canceled) || late == nil {
-				t.Errorf("%s, doing %s: the transaction ended with %v, and a late statement with %v", name, doing, err, late)
+			if err := <-ended; !errors.Is(err, context.Canceled) || lateErr == nil {
+				t.Errorf("%s, doing %s: the transaction ended with %v, and a late statement with %v", name, doing, err, lateErr)
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func TestHandlerKeepsRows(t *testing.T) {
 	defer cancel()
 	if err := a.db.TransactMessage(ctx, token, id, func(tx pgx.Tx) error {
 		// The first rows fill the server's buffer, so Query returns.
-		rows, err := tx.Query(patient(t), "SELECT repeat('x', 20000) FROM generate_series(1, 3) UNION ALL SELECT pg_sleep(600)::text")
+		rows, err := tx.Query(waitContext(t), "SELECT repeat('x', 20000) FROM generate_series(1, 3) UNION ALL SELECT pg_sleep(600)::text")
 		check(t, err)
 		defer rows.Close()
 		a.run(awaitSleeper)
@@ -96,8 +96,8 @@ const awaitSleeper = `DO $$ BEGIN
 	END LOOP;
 END $$`
 
-// vanishing is the context of a machine that vanishes: the server is told of its deadline, but the
-// client does nothing when that has passed. A nearer deadline would pass during a pause of a busy machine.
+// vanishing simulates a client machine that disappears: the server is told the deadline, but the client does nothing
+// when it passes. A deadline under 4 s could pass during a pause of a busy test machine.
 type vanishing struct{ context.Context }
 
 func (vanishing) Deadline() (time.Time, bool) { return time.Now().Add(4 * time.Second), true }
@@ -109,7 +109,7 @@ func vanishedMachine[Tx any](t *testing.T, c client[Tx], url string) {
 	a, other := c.start(t, url+"&pool_max_conns=8"), c.start(t, url)
 	var machine sync.WaitGroup
 	defer machine.Wait()
-	over, end := context.WithCancel(t.Context())
+	testCtx, end := context.WithCancel(t.Context())
 	defer end()
 	var ids []int64
 	for name, transact := range transactions[Tx]() {
@@ -118,11 +118,11 @@ func vanishedMachine[Tx any](t *testing.T, c client[Tx], url string) {
 			ids = append(ids, id)
 			holding := make(chan error, 2)
 			machine.Go(func() {
-				holding <- transact(a, vanishing{over}, id, func(tx Tx) error {
+				holding <- transact(a, vanishing{testCtx}, id, func(tx Tx) error {
 					holding <- nil
-					_ = a.exec(over, tx, last)
-					<-over.Done()
-					return over.Err()
+					_ = a.exec(testCtx, tx, last)
+					<-testCtx.Done()
+					return testCtx.Err()
 				})
 			})
 			if err := <-holding; err != nil {
@@ -176,10 +176,10 @@ func TestVanishedInMigrate(t *testing.T) { onBoth(t, vanishedInMigrate, vanished
 
 func vanishedInMigrate[Tx any](t *testing.T, c client[Tx], url string) {
 	other := c.open(t, url, postgres.Options{}, nil)
-	meanwhile := errors.New("the first process has not reached its commit")
-	a := c.open(t, url, postgres.Options{}, beforeCommit(func() { meanwhile = other.db.Migrate(patient(t)) }))
-	if err := a.db.Migrate(vanishing{t.Context()}); err == nil || meanwhile != nil {
-		t.Fatalf("got errors %v and %v, want the first process to fail and the second to migrate", err, meanwhile)
+	otherErr := errors.New("the first process has not reached its commit")
+	a := c.open(t, url, postgres.Options{}, beforeCommit(func() { otherErr = other.db.Migrate(waitContext(t)) }))
+	if err := a.db.Migrate(vanishing{t.Context()}); err == nil || otherErr != nil {
+		t.Fatalf("got errors %v and %v, want the first process to fail and the second to migrate", err, otherErr)
 	}
 	other.migrate().complete(other.lease(1))
 }
@@ -199,7 +199,8 @@ func (f afterCommit) TraceQueryEnd(_ context.Context, _ *pgx.Conn, q pgx.TraceQu
 
 func TestContextEndsWithCommit(t *testing.T) { onBoth(t, contextEndsWithCommit, contextEndsWithCommit) }
 
-// The transaction has succeeded, and the next one does not get the connection that was severed.
+// If the context ends right after the commit, the transaction succeeds, and the next one does not get its closed
+// connection.
 func contextEndsWithCommit[Tx any](t *testing.T, c client[Tx], url string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

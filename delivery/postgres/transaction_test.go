@@ -93,7 +93,7 @@ func TestAcceptFailsAtCommit(t *testing.T) {
 	}
 }
 
-// Transactions that put the same messages in different orders wait for each other, and never in a circle.
+// Transactions that put the same messages in different orders wait for each other, but never deadlock.
 func TestPutSameMessagesAtOnce(t *testing.T) {
 	db, _, queue := open(t)
 	var wait sync.WaitGroup
@@ -190,14 +190,14 @@ func TestSessionEnds(t *testing.T) {
 	}
 	if err := attempt(func(tx pgx.Tx) error {
 		check(t, effect(t.Context(), tx))
-		for alive := true; alive; { // PostgreSQL 13 cannot wait for the end
+		for alive := true; alive; { // in PostgreSQL 13, pg_terminate_backend cannot wait
 			check(t, pool.QueryRow(t.Context(), "SELECT pg_terminate_backend($1)", tx.Conn().PgConn().PID()).Scan(&alive))
 		}
 		return nil
 	}); err == nil {
 		t.Error("the transaction of a lost connection worked")
 	}
-	check(t, attempt(func(tx pgx.Tx) error { return effect(t.Context(), tx) })) // as the first is not there
+	check(t, attempt(func(tx pgx.Tx) error { return effect(t.Context(), tx) })) // the first insert was rolled back
 }
 
 // Handlers write one after another in a transaction, and some fail in their first statement.
@@ -207,7 +207,7 @@ func TestSavepoints(t *testing.T) {
 	insert := func(n int) func(pgx.Tx) error {
 		return func(tx pgx.Tx) error { _, err := tx.Exec(ctx, "INSERT INTO effects VALUES ($1)", n); return err }
 	}
-	for _, round := range []int{0, 100} { // first with statements that the connection does not know
+	for _, round := range []int{0, 100} { // in round 0 the connection has not prepared the statements
 		check(t, db.Transact(ctx, func(tx pgx.Tx) error {
 			for i, c := range []struct {
 				handle func(pgx.Tx) error
@@ -245,8 +245,8 @@ func TestSavepoints(t *testing.T) {
 	}
 }
 
-// Whatever a handler does, the effect of the handler before is there if the transaction succeeds, and
-// only then.
+// Whatever the second handler in a transaction does, the first handler's effect is committed if and only if Transact
+// succeeds.
 func TestHandlerBesideOther(t *testing.T) {
 	db, pool, _ := open(t)
 	ctx := t.Context()
@@ -290,19 +290,19 @@ func TestHandlerBesideOther(t *testing.T) {
 			ctx, end := context.WithCancel(ctx)
 			defer end()
 			_ = db.Savepoint(t.Context(), tx, func(tx pgx.Tx) error { return c.handle(ctx, end, tx) })
-			_, err := tx.Exec(t.Context(), "SELECT 1") // as the engine writes what became of both
+			_, err := tx.Exec(t.Context(), "SELECT 1") // stands for the write of both outcomes
 			return err
 		})
-		var there bool
-		check(t, pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM effects WHERE n = $1)", n).Scan(&there))
-		if there != (err == nil) {
-			t.Errorf("%s: the transaction returned error %v, and the first handler's effect is there: %t", c.name, err, there)
+		var committed bool
+		check(t, pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM effects WHERE n = $1)", n).Scan(&committed))
+		if committed != (err == nil) {
+			t.Errorf("%s: the transaction returned error %v, and the first handler's effect is there: %t", c.name, err, committed)
 		}
 	}
 }
 
-// A connection that has planned its statements while the tables were empty reads no more rows
-// later than it needs: not those of 5,000 tenants, nor dead messages.
+// Statements that were planned while the tables were empty must stay cheap when the tables grow: they read neither the
+// rows of all 5,000 tenants nor the dead messages.
 func TestPlansOfEmptyTables(t *testing.T) {
 	url := postgrestest.Database(t) + "&pool_max_conns=1"
 	pool := connect(t, url)
@@ -343,8 +343,8 @@ func TestPlansOfEmptyTables(t *testing.T) {
 	}
 }
 
-// Handlers that change the same rows in different orders wait for each other. That is no handler's
-// fault: each message has its effect, though it has one attempt.
+// Handlers that change the same rows in different orders deadlock. That is not a failed attempt, so each message takes
+// effect although Options.Attempts is 1.
 func TestDeadlocks(t *testing.T) {
 	const messages = 60
 	db, pool, _ := open(t)

@@ -17,7 +17,7 @@ func onlyMigrateLiftsTransactionTimeout[Tx any](t *testing.T, c client[Tx], url 
 	a := c.start(t, url+"&pool_max_conns=1")
 	a.require("SHOW transaction_timeout", "[1h]")
 	for name, transact := range transactions[Tx]() {
-		check(t, transact(a, patient(t), a.lease(byte(len(name))), func(tx Tx) error {
+		check(t, transact(a, waitContext(t), a.lease(byte(len(name))), func(tx Tx) error {
 			a.requireIn(tx, "SHOW transaction_timeout", "[1h]")
 			return nil
 		}))

@@ -15,7 +15,7 @@ import (
 // batch is how many messages the benchmarks put and claim in one transaction.
 const batch = 64
 
-// queue returns a Database in a new file, and a queue of it.
+// queue migrates db, and returns its Database and the id of a queue.
 func queue(t testing.TB, db *sql.DB) (*sqlite.Database, int64) {
 	t.Helper()
 	d := sqlite.New(db)
@@ -52,7 +52,7 @@ func put(t testing.TB, d *sqlite.Database, queue int64, all ...delivery.Entry) [
 	return receipts
 }
 
-// BenchmarkInsert is the control of BenchmarkPut: each message has a statement that commits.
+// BenchmarkInsert is the baseline for BenchmarkPut: it commits one INSERT per message.
 func BenchmarkInsert(b *testing.B) {
 	db := open(b, filepath.Join(b.TempDir(), "app.db"))
 	if _, err := db.Exec("CREATE TABLE messages (id INTEGER PRIMARY KEY, identity BLOB, data BLOB)"); err != nil {

@@ -34,7 +34,7 @@ func TestMigrateRefusesToLoseCommits(t *testing.T) {
 		{"_journal_mode=WAL&_synchronous=FULL", ""},
 		{"_journal_mode=TRUNCATE&_synchronous=FULL", ""},
 		{"_journal_mode=DELETE&_synchronous=EXTRA", ""},
-		{"_journal_mode=DELETE&_synchronous=FULL", "synchronous FULL"}, // the deletion is not synchronised
+		{"_journal_mode=DELETE&_synchronous=FULL", "synchronous FULL"}, // the journal's deletion is not synced
 		{"_journal_mode=WAL&_synchronous=NORMAL", "synchronous NORMAL"},
 		{"_journal_mode=WAL&_synchronous=OFF", "synchronous OFF"},
 		{"_journal_mode=MEMORY", "journal_mode is memory"},
@@ -117,7 +117,7 @@ func TestTwoProcesses(t *testing.T) {
 	}
 }
 
-// TestBusyApplication writes as the application does, while deliveries need the database all the time.
+// The application can write even while other goroutines run Transact back to back.
 func TestBusyApplication(t *testing.T) {
 	t.Parallel()
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
@@ -147,22 +147,22 @@ func TestBusyApplication(t *testing.T) {
 	wait.Wait()
 }
 
-// TestKill opens what is on the disk after a commit, while the database is in use.
+// A copy of the files of an open database, which is what a killed process leaves, has all committed messages.
 func TestKill(t *testing.T) {
-	file, left := filepath.Join(t.TempDir(), "app.db"), filepath.Join(t.TempDir(), "app.db")
+	file, copied := filepath.Join(t.TempDir(), "app.db"), filepath.Join(t.TempDir(), "app.db")
 	d, q := queue(t, open(t, file))
 	all := messages("", 100)
 	put(t, d, q, all...)
 	for _, suffix := range []string{"", "-wal"} {
 		data, err := os.ReadFile(file + suffix)
 		if err == nil {
-			err = os.WriteFile(left+suffix, data, 0o600)
+			err = os.WriteFile(copied+suffix, data, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	d, q = queue(t, open(t, left))
+	d, q = queue(t, open(t, copied))
 	for i, r := range put(t, d, q, all...) {
 		if r.Answer != delivery.Duplicate || r.State != delivery.StatePending {
 			t.Errorf("message %d has receipt %+v", i, r)
@@ -170,7 +170,8 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// endContext is what the SQL function end_context calls. A timer might end a context before its statement begins.
+// endContext is called by the SQL function end_context, to cancel a context during a statement. A timer might fire
+// before the statement begins.
 var endContext context.CancelFunc
 
 func init() {
@@ -180,8 +181,8 @@ func init() {
 	})
 }
 
-// TestLostTransaction lets a handler's time end while its statement writes. SQLite then rolls back
-// what other handlers have written, and nothing may follow.
+// If a handler's context ends while its statement writes, SQLite rolls back the whole transaction, including the writes
+// of other handlers. Later statements in it must fail.
 func TestLostTransaction(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	d, q := queue(t, db)
@@ -213,7 +214,7 @@ func TestLostTransaction(t *testing.T) {
 	}
 }
 
-// TestNothingIsCommittedEarly lets a handler end the transaction in which another has written before.
+// A handler that ends the shared transaction itself commits nothing, not even what an earlier handler has written.
 func TestNothingIsCommittedEarly(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	d, _ := queue(t, db)

@@ -53,13 +53,14 @@ func draining(t testing.TB, db *sql.DB, backlog int, h delivery.Handler[*sql.Tx]
 	return d
 }
 
-func takes20ms(ctx context.Context, tx *sql.Tx, _ delivery.Message) error {
+func handleIn20ms(ctx context.Context, tx *sql.Tx, _ delivery.Message) error {
 	<-time.After(20 * time.Millisecond)
 	_, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES (0)")
 	return err
 }
 
-// The application's writes are counted in handlers that they wait for, which a busy machine slows down too.
+// The wait of each application write is measured in completed handlers, not in time, because a busy machine slows both
+// down alike.
 func TestApplicationWritesBetweenHandlers(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "app.db")
 	begun := make(chan struct{})
@@ -68,9 +69,9 @@ func TestApplicationWritesBetweenHandlers(t *testing.T) {
 		case begun <- struct{}{}:
 		default:
 		}
-		return takes20ms(ctx, tx, m)
+		return handleIn20ms(ctx, tx, m)
 	})
-	application := open(t, file) // of which the Delivery knows nothing
+	application := open(t, file) // a second pool, unknown to the Delivery
 	var waits []uint64
 	for range 7 {
 		<-begun
@@ -85,7 +86,8 @@ func TestApplicationWritesBetweenHandlers(t *testing.T) {
 	}
 }
 
-// A running process of version 3 takes a message for a duplicate if its hash has a receipt whose id is not 0.
+// A process on schema version 3 takes a message for a duplicate if its hash has a receipt whose id is not 0. So for a
+// message with a chosen key, that id must be 0.
 func TestChosenKeyHidesFromEarlierRelease(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	d, q := queue(t, db)
@@ -105,20 +107,20 @@ func BenchmarkBesideBacklog(b *testing.B) {
 	for _, c := range []struct {
 		name      string
 		every     time.Duration
-		elsewhere bool // the application has another pool, as in another process
+		otherPool bool // the application has another pool, as in another process
 		accepts   bool // it calls Accept instead of Enqueue
 	}{
 		{name: "enqueue-5/s", every: 200 * time.Millisecond},
 		{name: "enqueue-50/s", every: 20 * time.Millisecond},
-		{name: "other-pool-20/s", every: 50 * time.Millisecond, elsewhere: true},
+		{name: "other-pool-20/s", every: 50 * time.Millisecond, otherPool: true},
 		{name: "accept-20/s", every: 50 * time.Millisecond, accepts: true},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			file := filepath.Join(b.TempDir(), "app.db")
 			db := open(b, file)
-			d := draining(b, db, 10_000, takes20ms)
+			d := draining(b, db, 10_000, handleIn20ms)
 			sender := d
-			if c.elsewhere {
+			if c.otherPool {
 				db = open(b, file)
 				sender = migrated(b, db)
 			}

@@ -4,8 +4,8 @@ package sqlite_test
 
 import "flag"
 
-// The race detector makes SQLite ten times as slow, and random steps of one goroutine show it nothing:
-// the usual number of them is for runs without it. -rapid.checks overrides this.
+// Under the race detector, rapid runs one check only, unless -rapid.checks overrides this. The detector makes SQLite
+// ten times as slow, and finds nothing in the random steps of a single goroutine.
 func init() {
 	if err := flag.Set("rapid.checks", "1"); err != nil {
 		panic(err)

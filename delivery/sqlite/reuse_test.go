@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// lateInsert calls taken when a transaction has taken its messages, and has not written them yet.
+// lateInsert calls taken after Accept has taken its entries, and before it writes them.
 type lateInsert struct {
 	delivery.Database[*sql.Tx]
 	taken func()

@@ -21,9 +21,10 @@ import (
 
 func TestMain(m *testing.M) { p2ptest.Main(m) }
 
-// The protocol as its specification has it. Nothing here uses the package's encoder or decoder.
+// The protocol id and the protobuf tags, from the specification. These tests do not use the encoder or decoder of the
+// package.
 const (
-	id = "/vac/waku/metadata/1.0.0"
+	protocolID = "/vac/waku/metadata/1.0.0"
 
 	cluster   = 1 << 3 // field 1, a varint
 	shard     = 2 << 3
@@ -62,12 +63,12 @@ func start(t *testing.T, h host.Host, o metadata.Options) *metadata.Service {
 	return s
 }
 
-func fixed(shards ...uint16) func() []uint16 { return func() []uint16 { return shards } }
+func fixedShards(shards ...uint16) func() []uint16 { return func() []uint16 { return shards } }
 
-// ask sends bytes without closing its side, as nwaku does, and reads to the end, as js-waku does.
+// ask sends request without closing its side of the stream, as nwaku does, and reads until EOF, as js-waku does.
 func ask(t *testing.T, from, to host.Host, request []byte) ([]byte, error) {
 	t.Helper()
-	st, err := from.NewStream(p2ptest.Deadline(t), to.ID(), id)
+	st, err := from.NewStream(p2ptest.Deadline(t), to.ID(), protocolID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,10 +79,10 @@ func ask(t *testing.T, from, to host.Host, request []byte) ([]byte, error) {
 	return io.ReadAll(st)
 }
 
-// answering returns a host that answers with body, and the requests that it gets.
-func answering(t *testing.T, body []byte) (host.Host, <-chan []byte) {
+// answeringHost returns a host that answers with body, and the requests that it gets.
+func answeringHost(t *testing.T, body []byte) (host.Host, <-chan []byte) {
 	h, requests := p2ptest.Host(t), make(chan []byte, 16)
-	h.SetStreamHandler(id, func(st network.Stream) {
+	h.SetStreamHandler(protocolID, func(st network.Stream) {
 		defer st.Close()
 		if request, err := readFrame(st); err == nil {
 			requests <- request
@@ -91,7 +92,7 @@ func answering(t *testing.T, body []byte) (host.Host, <-chan []byte) {
 	return h, requests
 }
 
-func expect(t *testing.T, requests <-chan []byte, want ...byte) {
+func expectRequest(t *testing.T, requests <-chan []byte, want ...byte) {
 	t.Helper()
 	select {
 	case got := <-requests:
@@ -103,8 +104,8 @@ func expect(t *testing.T, requests <-chan []byte, want ...byte) {
 	}
 }
 
-// until waits for a state of which a Service gives no notice.
-func until(t *testing.T, what string, holds func() bool) {
+// waitUntil polls until holds returns true.
+func waitUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	ctx, tick := p2ptest.Deadline(t), time.NewTicker(2*time.Millisecond)
 	defer tick.Stop()
@@ -126,7 +127,7 @@ func TestAnswer(t *testing.T) {
 		request, want []byte
 	}{
 		"both fields": {
-			metadata.Options{Cluster: 3, Shards: fixed(0, 300)},
+			metadata.Options{Cluster: 3, Shards: fixedShards(0, 300)},
 			[]byte{cluster, 3},
 			[]byte{cluster, 3, shard, 0, shard, 0xac, 0x02, packed, 3, 0, 0xac, 0x02},
 		},
@@ -147,7 +148,7 @@ func TestAnswer(t *testing.T) {
 func TestShardsOfPeers(t *testing.T) {
 	t.Parallel()
 	own, other := p2ptest.Host(t), p2ptest.Host(t)
-	s := start(t, own, metadata.Options{Cluster: 3, Shards: fixed(0)})
+	s := start(t, own, metadata.Options{Cluster: 3, Shards: fixedShards(0)})
 	p2ptest.Connect(t, other, own)
 	for name, c := range map[string]struct {
 		fields []byte
@@ -172,15 +173,15 @@ func TestShardsOfPeers(t *testing.T) {
 	if err := other.Network().ClosePeer(own.ID()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the peer is forgotten", func() bool { _, known := s.Shards(other.ID()); return !known })
+	waitUntil(t, "the peer is forgotten", func() bool { _, known := s.Shards(other.ID()); return !known })
 }
 
 func TestAsksLightClientTwice(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		own := p2ptest.Host(t)
-		start(t, own, metadata.Options{Cluster: 3, Shards: fixed(0)})
+		start(t, own, metadata.Options{Cluster: 3, Shards: fixedShards(0)})
 		for want, answer := range map[int][]byte{1: {cluster, 3, shard, 0}, 2: {cluster, 3}} {
-			other, requests := answering(t, answer)
+			other, requests := answeringHost(t, answer)
 			p2ptest.Connect(t, other, own)
 			if <-time.After(time.Minute); len(requests) != want {
 				t.Errorf("a peer that answers %x got %d requests, want %d", answer, len(requests), want)
@@ -193,9 +194,9 @@ func TestAsksEveryPeerAndTellsChanges(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		answer := []byte{cluster, 3, packed, 1, 7}
 		own := p2ptest.Host(t)
-		earlier, toEarlier := answering(t, answer)
-		dialled, toDialled := answering(t, answer)
-		dialling, toDialling := answering(t, answer)
+		earlier, toEarlier := answeringHost(t, answer)
+		dialled, toDialled := answeringHost(t, answer)
+		dialling, toDialling := answeringHost(t, answer)
 		p2ptest.Connect(t, earlier, own)
 		var index atomic.Uint32
 		s := start(t, own, metadata.Options{Cluster: 3, Shards: func() []uint16 { return []uint16{uint16(index.Load())} }})
@@ -203,12 +204,12 @@ func TestAsksEveryPeerAndTellsChanges(t *testing.T) {
 		p2ptest.Connect(t, dialling, own)
 		all := []<-chan []byte{toEarlier, toDialled, toDialling}
 		for _, requests := range all {
-			expect(t, requests, cluster, 3, shard, 0, packed, 1, 0)
+			expectRequest(t, requests, cluster, 3, shard, 0, packed, 1, 0)
 		}
-		until(t, "the answer is noted", func() bool { got, _ := s.Shards(dialled.ID()); return slices.Equal(got, []uint16{7}) })
+		waitUntil(t, "the answer is noted", func() bool { got, _ := s.Shards(dialled.ID()); return slices.Equal(got, []uint16{7}) })
 		index.Store(2)
 		for _, requests := range all {
-			expect(t, requests, cluster, 3, shard, 2, packed, 1, 2)
+			expectRequest(t, requests, cluster, 3, shard, 2, packed, 1, 2)
 		}
 	})
 }
@@ -222,22 +223,22 @@ func TestOtherClusterIsDropped(t *testing.T) {
 		"equal in low bits": {cluster, 0x83, 0x80, 0x04}, // 65539
 	} {
 		log := make(p2ptest.Log, 16)
-		own, asks := p2ptest.Host(t), p2ptest.Host(t)
+		own, asker := p2ptest.Host(t), p2ptest.Host(t)
 		s := start(t, own, metadata.Options{Cluster: 3, Logger: slog.New(log)})
-		p2ptest.Connect(t, asks, own)
-		if got, err := ask(t, asks, own, frame(body)); err != nil || !bytes.Equal(got, frame([]byte{cluster, 3})) {
+		p2ptest.Connect(t, asker, own)
+		if got, err := ask(t, asker, own, frame(body)); err != nil || !bytes.Equal(got, frame([]byte{cluster, 3})) {
 			t.Errorf("%s: answer %x, error %v", name, got, err)
 		}
 		log.Await(t, "peer of another cluster dropped")
-		answers, _ := answering(t, body)
-		_ = own.Connect(p2ptest.Deadline(t), *host.InfoFromHost(answers)) // it may be dropped already
-		until(t, name+": both are dropped", func() bool { return !connected(own, asks) && !connected(own, answers) })
-		if !s.Foreign(asks.ID()) || !s.Foreign(answers.ID()) || s.Stats().Dropped != 2 {
+		answerer, _ := answeringHost(t, body)
+		_ = own.Connect(p2ptest.Deadline(t), *host.InfoFromHost(answerer)) // fails if the peer is dropped at once
+		waitUntil(t, name+": both are dropped", func() bool { return !connected(own, asker) && !connected(own, answerer) })
+		if !s.Foreign(asker.ID()) || !s.Foreign(answerer.ID()) || s.Stats().Dropped != 2 {
 			t.Errorf("%s: %+v, want two foreign peers", name, s.Stats())
 		}
 
-		p2ptest.Connect(t, asks, own)
-		if _, err := ask(t, asks, own, frame([]byte{cluster, 3})); err != nil || s.Foreign(asks.ID()) {
+		p2ptest.Connect(t, asker, own)
+		if _, err := ask(t, asker, own, frame([]byte{cluster, 3})); err != nil || s.Foreign(asker.ID()) {
 			t.Errorf("%s: a peer that has changed its cluster is not taken back: %v", name, err)
 		}
 	}
@@ -246,7 +247,7 @@ func TestOtherClusterIsDropped(t *testing.T) {
 func TestPeersWithoutMetadataStay(t *testing.T) {
 	t.Parallel()
 	own, plain := p2ptest.Host(t), p2ptest.Host(t)
-	garbled, _ := answering(t, []byte{cluster})
+	garbled, _ := answeringHost(t, []byte{cluster})
 	s := start(t, own, metadata.Options{Cluster: 3})
 	p2ptest.Connect(t, plain, own)
 	p2ptest.Connect(t, garbled, own)
@@ -260,7 +261,7 @@ func TestPeersWithoutMetadataStay(t *testing.T) {
 		}
 	}
 	want := metadata.Stats{Unsupported: 1, Failed: 1, Refused: uint64(len(malformed))}
-	until(t, "all is counted", func() bool { return s.Stats() == want })
+	waitUntil(t, "all is counted", func() bool { return s.Stats() == want })
 	if !connected(own, plain) || !connected(own, garbled) {
 		t.Error("a peer was dropped")
 	}
@@ -276,18 +277,19 @@ func TestManyShardsFitNwaku(t *testing.T) {
 		request = binary.AppendUvarint(append(request, shard), i)
 		list = binary.AppendUvarint(list, i)
 	}
-	// The cluster takes 2 bytes, field 3's head 3, each of the first 128 shards 3 and each later one 5.
-	const named = 128 + (1024-2-3-128*3)/5
-	want := slices.Concat(request[:2+128*2+(named-128)*3], []byte{packed}, frame(list[:128+(named-128)*2]))
+	// nwaku reads at most 1,024 bytes. The cluster takes 2 bytes, the tag and length of field 3 take 3, each of the
+	// first 128 shards takes 3 in fields 2 and 3 together, and each later shard 5.
+	const listed = 128 + (1024-2-3-128*3)/5
+	want := slices.Concat(request[:2+128*2+(listed-128)*3], []byte{packed}, frame(list[:128+(listed-128)*2]))
 
 	log := make(p2ptest.Log, 16)
 	own, other := p2ptest.Host(t), p2ptest.Host(t)
-	s := start(t, own, metadata.Options{Cluster: 3, Shards: fixed(all...), Logger: slog.New(log)})
+	s := start(t, own, metadata.Options{Cluster: 3, Shards: fixedShards(all...), Logger: slog.New(log)})
 	log.Await(t, "metadata lists only the lowest shards, to fit nwaku's size limit")
 	p2ptest.Connect(t, other, own)
 	got, err := ask(t, other, own, frame(slices.Concat(request, []byte{packed}, frame(list))))
 	if err != nil || len(want) > 1024 || !bytes.Equal(got, frame(want)) {
-		t.Errorf("answer of %d bytes, error %v; want the lowest %d shards in %d bytes", len(got), err, named, len(want))
+		t.Errorf("answer of %d bytes, error %v; want the lowest %d shards in %d bytes", len(got), err, listed, len(want))
 	}
 	if theirs, _ := s.Shards(other.ID()); !slices.Equal(theirs, all) {
 		t.Errorf("read %d shards, want all", len(theirs))

@@ -20,7 +20,7 @@ const (
 	topicB = "/waku/2/rs/3/1"
 )
 
-// hash returns a hash that tells its message's number.
+// hash returns a fake hash for message i, from which number recovers i.
 func hash(i int) []byte { return append([]byte{byte(i >> 8), byte(i), 1}, make([]byte, 29)...) }
 
 func number(hash []byte) int { return int(hash[0])<<8 | int(hash[1]) }
@@ -39,7 +39,7 @@ func rows(n, size int) (all []archive.Row) {
 	return all
 }
 
-// A fixture is a running Server with a host that asks it.
+// A fixture is a running Server and a connected client host.
 type fixture struct {
 	*Server
 	backend archive.Backend
@@ -64,7 +64,9 @@ func start(t *testing.T, stored []archive.Row, o Options) fixture {
 	return f
 }
 
-// Requests, with the field numbers of the specification.
+// Minimal requests. Tests use the field numbers of the specification: 1 request id, 2 include data, 10 pubsub topic, 11
+// content topics, 12 and 13 time range, 20 hashes, 51 cursor, 52 forward, 53 limit. A response has 10 status code, 11
+// status text, 20 entries and 51 cursor.
 var (
 	backward = wiretest.Fields{}.Text(1, "id")
 	forward  = backward.Varint(52, 1)

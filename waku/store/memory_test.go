@@ -21,40 +21,40 @@ func TestMemory(t *testing.T) {
 		const fullPage = 15 << 20
 		m := newMemoryBudget(128 << 20)
 		var held []*reservation
-		gets := func(p peer.ID, bytes int64) bool {
+		reserve := func(p peer.ID, bytes int64) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			r := &reservation{memory: m, peer: p}
 			held = append(held, r)
 			return r.resize(ctx, bytes) == nil
 		}
-		if !gets("a", fullPage) || gets("a", fullPage) || !gets("a", 512<<10) || gets("a", 1) || !gets("a", 0) {
+		if !reserve("a", fullPage) || reserve("a", fullPage) || !reserve("a", 512<<10) || reserve("a", 1) || !reserve("a", 0) {
 			t.Error("want one page of each kind for a peer")
 		}
 		for _, p := range []peer.ID{"b", "c", "d", "e", "f", "g"} {
-			if !gets(p, fullPage) {
+			if !reserve(p, fullPage) {
 				t.Errorf("peer %s got no memory", string(p))
 			}
 		}
-		if gets("h", fullPage) || !gets("h", 1000) {
+		if reserve("h", fullPage) || !reserve("h", 1000) {
 			t.Error("want no eighth full page, but a small one")
 		}
 		first := held[0]
 		time.AfterFunc(time.Millisecond, first.release)
-		if !gets("a", fullPage) {
+		if !reserve("a", fullPage) {
 			t.Error("a waiting page did not get the released memory")
 		}
 		for _, r := range held[1:] {
 			r.release()
 		}
-		if len(m.small.turns)+len(m.large.turns) != 0 || !gets("h", 1<<30) {
+		if len(m.small.turns)+len(m.large.turns) != 0 || !reserve("h", 1<<30) {
 			t.Error("memory or turns were not given back, or a page above the pool's size never runs")
 		}
 	})
 }
 
-// A peer that does not read its page keeps its memory. Another large page then gets 503, and
-// hashes are still served.
+// A page keeps its memory reserved while its peer does not read it. A request for another large page then gets status
+// 503, but pages of hashes are still served.
 func TestUnreadPageHoldsItsMemory(t *testing.T) {
 	t.Parallel()
 	f := start(t, rows(20, 100_000), Options{Memory: 3 << 20, Timeout: time.Hour})

@@ -20,8 +20,8 @@ import (
 func TestCriteriaAndPages(t *testing.T) {
 	t.Parallel()
 	f := start(t, rows(250, 1), Options{})
-	ten := forward.Sint(13, 109)
-	many := append(span(0, 249), span(0, 749)...) // each stored one twice, and unknown ones
+	firstTen := forward.Sint(13, 109)
+	many := append(span(0, 249), span(0, 749)...) // each stored message twice, and 500 unknown ones
 	slices.Reverse(many[:250])
 	for _, tt := range []struct {
 		name    string
@@ -34,29 +34,29 @@ func TestCriteriaAndPages(t *testing.T) {
 		{"limit 0", forward.Varint(53, 0), span(0, 19), 19},
 		{"limit 101", forward.Varint(53, 101), span(0, 99), 99},
 		{"the largest limit", backward.Varint(53, math.MaxUint64), span(150, 249), 150},
-		{"a full last page", ten.Varint(53, 10), span(0, 9), noCursor},
-		{"after a cursor", ten.Bytes(51, hash(3)).Varint(53, 2), span(4, 5), 5},
+		{"a full last page", firstTen.Varint(53, 10), span(0, 9), noCursor},
+		{"after a cursor", firstTen.Bytes(51, hash(3)).Varint(53, 2), span(4, 5), 5},
 		{"before a cursor", backward.Bytes(51, hash(10)).Varint(53, 10), span(0, 9), noCursor},
 		{"after the last", forward.Bytes(51, hash(249)), nil, noCursor},
 		{"before the first", backward.Bytes(51, hash(0)), nil, noCursor},
-		{"a cursor that does not match", ten.Text(10, topicA).Bytes(51, hash(5)), []int{6, 8}, noCursor},
+		{"a cursor that does not match", firstTen.Text(10, topicA).Bytes(51, hash(5)), []int{6, 8}, noCursor},
 		{"both ends", forward.Sint(12, 103).Sint(13, 105), span(3, 5), noCursor},
 		{"one instant", backward.Sint(12, 103).Sint(13, 103), []int{3}, noCursor},
 		{"start after end", forward.Sint(12, 105).Sint(13, 103), nil, noCursor},
 		{"all time", backward.Sint(12, math.MinInt64).Sint(13, math.MaxInt64).Varint(53, 1), []int{249}, 249},
-		{"pubsub topic alone", ten.Text(10, topicB), []int{1, 3, 5, 7, 9}, noCursor},
-		{"an empty pubsub topic", ten.Text(10, ""), span(0, 9), noCursor},
-		{"content topics alone", ten.Text(11, "/c0").Text(11, "/c1"), []int{0, 1, 3, 4, 6, 7, 9}, noCursor},
-		{"both topics", ten.Text(10, topicA).Text(11, "/c0"), []int{0, 6}, noCursor},
+		{"pubsub topic alone", firstTen.Text(10, topicB), []int{1, 3, 5, 7, 9}, noCursor},
+		{"an empty pubsub topic", firstTen.Text(10, ""), span(0, 9), noCursor},
+		{"content topics alone", firstTen.Text(11, "/c0").Text(11, "/c1"), []int{0, 1, 3, 4, 6, 7, 9}, noCursor},
+		{"both topics", firstTen.Text(10, topicA).Text(11, "/c0"), []int{0, 6}, noCursor},
 		{"no match", forward.Text(10, "other"), nil, noCursor},
 		{"hashes", withHashes(backward, 7, 999, 2, 7), []int{2, 7}, noCursor},
 		{"hashes and a topic, as js-waku sends", withHashes(forward.Text(10, topicA), 1, 2), []int{2}, noCursor},
 		{"hashes after their last", withHashes(forward.Bytes(51, hash(2)), 1, 2), nil, noCursor},
-		{"everything", withHashes(ten.Sint(12, 101).Text(10, topicA).Text(11, "/c0"), 0, 3, 4, 6, 12), []int{6}, noCursor},
+		{"everything", withHashes(firstTen.Sint(12, 101).Text(10, topicA).Text(11, "/c0"), 0, 3, 4, 6, 12), []int{6}, noCursor},
 		{"1000 hashes", withHashes(forward.Varint(53, 100).Bytes(51, hash(99)), many...), span(100, 199), 199},
 		{"1000 hashes, backward", withHashes(backward, many...), span(230, 249), 230},
 		{"1000 hashes, last page", withHashes(forward.Varint(53, 100).Bytes(51, hash(149)), many...), span(150, 249), noCursor},
-		{"unknown fields", ten.Text(99, "x").Varint(10, 1), span(0, 9), noCursor},
+		{"unknown fields", firstTen.Text(99, "x").Varint(10, 1), span(0, 9), noCursor},
 	} {
 		for data := range uint64(2) {
 			if got, cursor := f.page(t, tt.request.Varint(2, data)); !slices.Equal(got, tt.want) || cursor != tt.cursor {
@@ -86,9 +86,9 @@ func TestEntries(t *testing.T) {
 func TestStatuses(t *testing.T) {
 	t.Parallel()
 	f := start(t, rows(3, 1), Options{})
-	eleven := backward
+	elevenTopics := backward
 	for range 11 {
-		eleven = eleven.Text(11, "/c0")
+		elevenTopics = elevenTopics.Text(11, "/c0")
 	}
 	counts := map[uint32]uint64{}
 	check := func(name string, request wiretest.Fields, id string, code uint32, desc string) {
@@ -108,7 +108,7 @@ func TestStatuses(t *testing.T) {
 	check("a long cursor", backward.Bytes(51, append(hash(0), 0)), "id", 400, "invalid hash length")
 	check("an empty content topic", backward.Text(11, ""), "id", 400, "empty")
 	check("1001 hashes", withHashes(backward, span(0, 1000)...), "id", 400, "too many hashes")
-	check("11 content topics", eleven, "id", 300, "too many content topics")
+	check("11 content topics", elevenTopics, "id", 300, "too many content topics")
 	check("an unknown cursor", backward.Bytes(51, hash(3)), "id", 300, "cursor not found")
 	check("a cursor of zeros", backward.Bytes(51, make([]byte, 32)), "id", 300, "cursor not found")
 	if err := f.backend.Close(); err != nil {
@@ -124,7 +124,7 @@ func TestStatuses(t *testing.T) {
 	check("over the rate", backward, "N/A", 429, "rate limit")
 }
 
-// Messages that go-waku refuses are in no page with data, and no page is empty before the end.
+// Pages with data omit the messages that go-waku refuses, and no page is empty before the end.
 func TestInvalidMessagesSpoilNoPage(t *testing.T) {
 	t.Parallel()
 	stored := rows(12, 1)
@@ -138,7 +138,7 @@ func TestInvalidMessagesSpoilNoPage(t *testing.T) {
 	f := start(t, stored, Options{})
 	for limit := range uint64(4) {
 		for direction := range uint64(2) {
-			// As js-waku pages: from the edge of each page until one is empty.
+			// Page as js-waku does: use each page's last message as the cursor, until a page is empty.
 			first := backward.Varint(2, 1).Varint(52, direction).Varint(53, limit)
 			var all []int
 			for got, _ := f.page(t, first); len(got) > 0; got, _ = f.page(t,

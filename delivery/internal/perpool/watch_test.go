@@ -15,20 +15,20 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// idle is a driver whose connections are only taken and given back.
-type idle struct {
+// stubDriver is a driver whose connections are only taken and given back.
+type stubDriver struct {
 	driver.Connector
 	driver.Conn
 }
 
-func (idle) Connect(context.Context) (driver.Conn, error) { return idle{}, nil }
-func (idle) Close() error                                 { return nil }
+func (stubDriver) Connect(context.Context) (driver.Conn, error) { return stubDriver{}, nil }
+func (stubDriver) Close() error                                 { return nil }
 
-// clients send one query after the other.
+// clients describes n clients of the pool, each of which sends one query after another.
 type clients struct {
 	n       int
 	query   time.Duration // how long each keeps its connection
-	timeout time.Duration // how long each waits for one; 0: for ever
+	timeout time.Duration // how long each waits for a connection; 0 means no limit
 }
 
 func (c clients) run(ctx context.Context, db *sql.DB, running *sync.WaitGroup) {
@@ -55,14 +55,15 @@ func (c clients) send(ctx context.Context, db *sql.DB) {
 	}
 }
 
+// Each case runs a handler while clients load its pool, and checks when Watch rolls it back and whether Watch warns.
 func TestRule(t *testing.T) {
 	const (
-		handler = time.Minute
-		stuck   = time.Hour
-		soon    = checkInterval + lockQueryInterval
-		late    = checkInterval + stallTimeout
+		fullRun     = time.Minute
+		stuck       = time.Hour
+		confirmed   = checkInterval + lockQueryInterval // time until a confirmed cycle is rolled back
+		unconfirmed = checkInterval + stallTimeout
 	)
-	type answer func(context.Context, handling.Transaction, time.Duration) (bool, error)
+	type blocksFunc func(context.Context, handling.Transaction, time.Duration) (bool, error)
 	yes := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return true, nil }
 	no := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return false, nil }
 	notIdle := func(_ context.Context, _ handling.Transaction, idle time.Duration) (bool, error) {
@@ -73,40 +74,40 @@ func TestRule(t *testing.T) {
 		return false, ctx.Err()
 	}
 	for _, c := range []struct {
-		name    string
-		size    int
-		clients []clients
-		blocks  answer
-		repeats int
-		follows bool          // another cycle has just been broken
-		lasts   time.Duration // until the rollback, or else handler
-		warns   bool
+		name       string
+		size       int
+		clients    []clients
+		blocks     blocksFunc
+		repeats    int
+		afterCycle bool          // another cycle has just been broken
+		lasts      time.Duration // time until the rollback; fullRun if there is none
+		warns      bool
 	}{
-		{name: "lock cycle", size: 3, clients: []clients{{n: 2, query: stuck}}, blocks: yes, lasts: soon},
+		{name: "lock cycle", size: 3, clients: []clients{{n: 2, query: stuck}}, blocks: yes, lasts: confirmed},
 		{
-			name: "lock cycle beside requests that time out", size: 3, blocks: yes, lasts: soon,
+			name: "lock cycle beside requests that time out", size: 3, blocks: yes, lasts: confirmed,
 			clients: []clients{{n: 2, query: stuck}, {n: 5, timeout: 20 * time.Millisecond}},
 		},
-		{name: "nobody waits for a lock", size: 3, clients: []clients{{n: 9, query: stuck}}, blocks: no, lasts: handler, warns: true},
-		{name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, lasts: late, warns: true},
-		{name: "database still cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, lasts: handler, warns: true},
+		{name: "nobody waits for a lock", size: 3, clients: []clients{{n: 9, query: stuck}}, blocks: no, lasts: fullRun, warns: true},
+		{name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, lasts: unconfirmed, warns: true},
+		{name: "database still cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, lasts: fullRun, warns: true},
 		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: checkInterval + 8*lockQueryInterval, warns: true},
-		{name: "slow handler gets through", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 6, blocks: yes, lasts: handler, warns: true},
-		{name: "lock held briefly", size: 10, clients: []clients{{n: 30, query: time.Second}}, blocks: notIdle, lasts: handler},
-		{name: "lock held briefly after a cycle", size: 10, clients: []clients{{n: 30, query: time.Second}}, follows: true, blocks: notIdle, lasts: soon},
-		{name: "crowded pool", size: 10, clients: []clients{{n: 300, query: 250 * time.Millisecond}}, blocks: no, lasts: handler},
-		{name: "writers with deadlines", size: 10, clients: []clients{{n: 30, query: 300 * time.Millisecond}}, blocks: yes, lasts: soon},
-		{name: "writers with deadlines, database cannot tell", size: 10, clients: []clients{{n: 30, query: 300 * time.Millisecond}}, lasts: handler, warns: true},
-		{name: "database does not answer", size: 3, clients: []clients{{n: 2, query: stuck}}, blocks: silent, lasts: late, warns: true},
-		{name: "free connection", size: 3, clients: []clients{{n: 1, query: stuck}}, blocks: yes, lasts: handler},
-		{name: "unbounded pool", clients: []clients{{n: 9, query: stuck}}, blocks: yes, lasts: handler},
-		{name: "pool of one", size: 1, clients: []clients{{n: 1, query: stuck}}, lasts: handler, warns: true},
-		{name: "busy pool", size: 10, clients: []clients{{n: 30, query: 200 * time.Millisecond}}, blocks: no, lasts: handler},
-		{name: "slow queries", size: 10, clients: []clients{{n: 20, query: 2 * time.Second}}, blocks: no, lasts: handler},
+		{name: "slow handler gets through", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 6, blocks: yes, lasts: fullRun, warns: true},
+		{name: "lock held briefly", size: 10, clients: []clients{{n: 30, query: time.Second}}, blocks: notIdle, lasts: fullRun},
+		{name: "lock held briefly after a cycle", size: 10, clients: []clients{{n: 30, query: time.Second}}, afterCycle: true, blocks: notIdle, lasts: confirmed},
+		{name: "crowded pool", size: 10, clients: []clients{{n: 300, query: 250 * time.Millisecond}}, blocks: no, lasts: fullRun},
+		{name: "writers with deadlines", size: 10, clients: []clients{{n: 30, query: 300 * time.Millisecond}}, blocks: yes, lasts: confirmed},
+		{name: "writers with deadlines, database cannot tell", size: 10, clients: []clients{{n: 30, query: 300 * time.Millisecond}}, lasts: fullRun, warns: true},
+		{name: "database does not answer", size: 3, clients: []clients{{n: 2, query: stuck}}, blocks: silent, lasts: unconfirmed, warns: true},
+		{name: "free connection", size: 3, clients: []clients{{n: 1, query: stuck}}, blocks: yes, lasts: fullRun},
+		{name: "unbounded pool", clients: []clients{{n: 9, query: stuck}}, blocks: yes, lasts: fullRun},
+		{name: "pool of one", size: 1, clients: []clients{{n: 1, query: stuck}}, lasts: fullRun, warns: true},
+		{name: "busy pool", size: 10, clients: []clients{{n: 30, query: 200 * time.Millisecond}}, blocks: no, lasts: fullRun},
+		{name: "slow queries", size: 10, clients: []clients{{n: 20, query: 2 * time.Second}}, blocks: no, lasts: fullRun},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				db := sql.OpenDB(idle{})
+				db := sql.OpenDB(stubDriver{})
 				defer db.Close()
 				db.SetMaxOpenConns(c.size)
 				conn, err := db.Conn(t.Context())
@@ -127,19 +128,19 @@ func TestRule(t *testing.T) {
 				warnings := make(chan time.Duration, 100)
 				began := time.Now()
 				stop := Watch{Pool: SQL{DB: db}, Blocks: c.blocks}.Start(handling.Mark(ctx, handling.Transaction{
-					Repeats: c.repeats, RollBack: rollBack, FollowsCycle: func() bool { return c.follows },
+					Repeats: c.repeats, RollBack: rollBack, FollowsCycle: func() bool { return c.afterCycle },
 					Stalled: func(int, time.Duration) { warnings <- time.Since(began) },
 				}))
-				_ = lifecycle.Sleep(ctx, handler)
+				_ = lifecycle.Sleep(ctx, fullRun)
 				stop()
 
 				if lasted := time.Since(began); lasted != c.lasts {
 					t.Errorf("the handler ran for %v, want %v", lasted, c.lasts)
 				}
-				if cause := context.Cause(ctx); errors.Is(cause, delivery.ErrGaveWay) != (c.lasts < handler) {
+				if cause := context.Cause(ctx); errors.Is(cause, delivery.ErrGaveWay) != (c.lasts < fullRun) {
 					t.Errorf("its context has the cause %v", cause)
 				}
-				if cause := context.Cause(ctx); errors.Is(cause, handling.ErrUnconfirmed) != (c.lasts == late) {
+				if cause := context.Cause(ctx); errors.Is(cause, handling.ErrUnconfirmed) != (c.lasts == unconfirmed) {
 					t.Errorf("its context has the cause %v, want an unconfirmed cycle exactly after a standstill", cause)
 				}
 				if warned := len(warnings) > 0; warned != c.warns || len(warnings) > 1 {
@@ -155,17 +156,17 @@ func TestRule(t *testing.T) {
 	}
 }
 
-// drained is a driver whose own pool has no connection left.
-type drained struct{ driver.Connector }
+// exhaustedDriver is a driver whose own pool has no connection left.
+type exhaustedDriver struct{ driver.Connector }
 
-func (drained) Connect(ctx context.Context) (driver.Conn, error) {
+func (exhaustedDriver) Connect(ctx context.Context) (driver.Conn, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
 func TestLockCycleThroughPoolBelow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := sql.OpenDB(drained{})
+		db := sql.OpenDB(exhaustedDriver{})
 		defer db.Close()
 		ctx, rollBack := context.WithCancelCause(t.Context())
 		defer rollBack(nil)
@@ -183,15 +184,15 @@ func TestLockCycleThroughPoolBelow(t *testing.T) {
 // A transaction of the application is not watched.
 func TestUnmarkedTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stop := Watch{Pool: untouchable{T: t}}.Start(t.Context())
+		stop := Watch{Pool: forbiddenPool{T: t}}.Start(t.Context())
 		defer stop()
 		time.Sleep(time.Minute)
 	})
 }
 
-type untouchable struct {
+type forbiddenPool struct {
 	Pool
 	*testing.T
 }
 
-func (u untouchable) AwaitConnection(context.Context) { u.Error("the pool is watched") }
+func (u forbiddenPool) AwaitConnection(context.Context) { u.Error("the pool is watched") }

@@ -23,7 +23,7 @@ func TestErrorOutsideEncoding(t *testing.T) {
 		{"UTF8", "pq", "UTF8", "12 €", "12 €"},
 		{"within LATIN1", "pq", "LATIN1", "12 £", "12 £"},
 		{"outside LATIN1", "pq", "LATIN1", `"tea": 12 €`, `"tea": 12 \u20ac`},
-		// pgx asks for no conversion, so the server takes UTF-8 for its own encoding.
+		// pgx asks for no conversion, so the server reads the UTF-8 bytes as its own encoding.
 		{"bytes in LATIN1", "pgx", "LATIN1", "12 €", "12 €"},
 		{"bytes in EUC_JP", "pgx", "EUC_JP", "12 €", `12 \u20ac`},
 	} {
@@ -62,7 +62,7 @@ type monitoredDatabase[Tx any] interface {
 
 // requireRecorded lets messages fail with text in each possible way, and requires that db stores it as want.
 func requireRecorded[Tx any](t *testing.T, db monitoredDatabase[Tx], batch int, text, want string) {
-	ctx := patient(t)
+	ctx := waitContext(t)
 	d, err := delivery.New(db, delivery.Options{
 		Consumer: "test", Workers: 1, Batch: batch, Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler),
 	})

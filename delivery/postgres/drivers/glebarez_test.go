@@ -21,7 +21,8 @@ import (
 
 const ordersTopic = "/waku/2/rs/0/0"
 
-// With the replacement in go-sqlite, a program has both GORM's SQLite dialector and a node.
+// A program can link both GORM's SQLite dialector glebarez and a node, if it replaces the driver module as in
+// go-sqlite/.
 func TestGlebarezBesideNode(t *testing.T) {
 	billingORM, inbox := openGlebarez(t)
 	check(t, billingORM.Exec("CREATE TABLE invoices (item TEXT UNIQUE)").Error)

@@ -36,7 +36,7 @@ type shop struct {
 
 // exercise checks that orders, messages and invoices are committed and rolled back together.
 func (s shop) exercise(t *testing.T) {
-	ctx := patient(t)
+	ctx := waitContext(t)
 	_, err := s.db.ExecContext(ctx, "CREATE TABLE orders (item TEXT); CREATE TABLE invoices (item TEXT)")
 	check(t, err)
 	d, err := delivery.New(postgres.NewSQL(s.db), delivery.Options{Consumer: "shop", Backoff: time.Millisecond, Poll: time.Millisecond})

@@ -26,8 +26,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// patient returns a context that bounds the wait for what must happen within a second or two.
-func patient(t *testing.T) context.Context {
+// waitContext returns a context that bounds the wait for what must happen within a second or two.
+func waitContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	t.Cleanup(cancel)
 	return ctx
@@ -118,7 +118,7 @@ func TestPqHandlerIgnoresContext(t *testing.T) {
 				return nil
 			})
 		}()
-		watcher, waiting := connect(t, url, 1), patient(t)
+		watcher, waiting := connect(t, url, 1), waitContext(t)
 		for locked := false; !locked; {
 			check(t, watcher.QueryRowContext(waiting, `SELECT EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
 				WHERE locktype = 'advisory' AND datname = current_database())`).Scan(&locked))
@@ -135,7 +135,7 @@ func TestPqHandlerIgnoresContext(t *testing.T) {
 // With lib/pq the server cannot be asked for locks. A lock cycle through the pool is broken nevertheless.
 func TestPqLockCycle(t *testing.T) {
 	const lock = "SELECT pg_advisory_xact_lock(1)"
-	db, ctx := connect(t, postgrestest.Database(t), 2), patient(t)
+	db, ctx := connect(t, postgrestest.Database(t), 2), waitContext(t)
 	d, err := delivery.New(postgres.NewSQL(db), delivery.Options{Consumer: "test"})
 	check(t, err)
 	check(t, d.Migrate(ctx))
@@ -183,7 +183,7 @@ func fillPool(t *testing.T, db *sql.DB, n int) {
 // lib/pq does not notice that the server has ended an idle connection until it uses it.
 func TestPqAcceptAfterSessionsEnded(t *testing.T) {
 	const connections = 5
-	ctx := patient(t)
+	ctx := waitContext(t)
 	url := postgrestest.Database(t)
 	db := connect(t, url, connections)
 	d, err := delivery.New(postgres.NewSQL(db), delivery.Options{Consumer: "test"})

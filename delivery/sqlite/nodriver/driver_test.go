@@ -29,10 +29,10 @@ func TestLinksNoDriver(t *testing.T) {
 	}
 }
 
-// plain makes connections with no method beyond those of driver.Conn, and so without commit hooks.
-type plain struct{ driver.Connector }
+// plainConnector makes connections with no method beyond those of driver.Conn, and so without commit hooks.
+type plainConnector struct{ driver.Connector }
 
-func (p plain) Connect(ctx context.Context) (driver.Conn, error) {
+func (p plainConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := p.Connector.Connect(ctx)
 	return struct{ driver.Conn }{conn}, err
 }
@@ -48,7 +48,7 @@ func TestEarlyCommitWithoutHook(t *testing.T) {
 	}
 	connector, err := sqlite.NewConnector("file:" + filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_synchronous=FULL&_pragma=fullfsync(1)")
 	must(err)
-	db := sql.OpenDB(plain{connector})
+	db := sql.OpenDB(plainConnector{connector})
 	defer db.Close()
 	d := nodriver.New(db)
 	must(d.Migrate(ctx))
