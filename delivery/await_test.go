@@ -135,7 +135,7 @@ func TestSlowBegin(t *testing.T) {
 }
 
 // A handler that always returns ErrGaveWay is run a few times with pauses, and then its message is postponed.
-func TestAlwaysGivingWay(t *testing.T) {
+func TestEndlessErrGaveWayPostpones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := hookedDB{new(fakeDB), func() {}}
 		var runs []time.Time

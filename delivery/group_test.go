@@ -9,7 +9,7 @@ import (
 
 // Each caller submits its next message as soon as the last is accepted. Each message must be in one transaction, and
 // concurrent transactions must get about equally many.
-func TestGroup(t *testing.T) {
+func TestGroupBalancesTransactions(t *testing.T) {
 	const callers, rounds = 64, 50
 	for writers, wantPerTx := range map[int]int{1: callers, 2: callers / 2} {
 		synctest.Test(t, func(t *testing.T) {

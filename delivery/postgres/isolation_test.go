@@ -35,7 +35,7 @@ func transactionSettings[Tx any](t *testing.T, c client[Tx], url string) {
 	a.require(`SELECT name FROM pg_settings WHERE source = 'session'`, "[]")
 }
 
-func TestGaveWay(t *testing.T) { onBoth(t, gaveWay, gaveWay) }
+func TestSerializationFailureIsErrGaveWay(t *testing.T) { onBoth(t, gaveWay, gaveWay) }
 
 // A serialization failure is ErrGaveWay wherever it happens.
 func gaveWay[Tx any](t *testing.T, c client[Tx], url string) {

@@ -60,7 +60,7 @@ func TestDocumentedDowngrade(t *testing.T) {
 // oldPut is how every earlier release stores a message without a key.
 const oldPut = `SELECT delivery_put(1, ARRAY[sha256(random()::text::bytea)], '{""}', '{a}', '{orders}', '{a}')`
 
-func TestMigrateBesideBackup(t *testing.T) { onBoth(t, duringBackup, duringBackup) }
+func TestMigrateDuringBackup(t *testing.T) { onBoth(t, duringBackup, duringBackup) }
 
 func duringBackup[Tx any](t *testing.T, c client[Tx], url string) {
 	a, ctx := c.open(t, url, postgres.Options{}, nil), waitContext(t)
@@ -82,7 +82,7 @@ func duringBackup[Tx any](t *testing.T, c client[Tx], url string) {
 
 // Processes of an earlier release, with the documented privileges, keep working during and after the migration. Some
 // store messages, and some lock the tables in the opposite order, as a handler that enqueues does.
-func TestMigrateBesideBusyProcesses(t *testing.T) {
+func TestMigrateWhileOldProcessesRun(t *testing.T) {
 	t.Parallel()
 	url, role := postgrestest.Database(t), `"app `+rand.Text()+`"`
 	a, ctx := viaPgx.open(t, url, postgres.Options{}, nil), waitContext(t)
@@ -237,7 +237,7 @@ func TestEndlessSerializationFailure(t *testing.T) {
 }
 
 // A handler of an earlier release runs throughout the migration, and that release confirms a message afterwards.
-func TestMigrateBesideHandler(t *testing.T) {
+func TestMigrateWhileHandlerRuns(t *testing.T) {
 	t.Parallel()
 	url, ctx := postgrestest.Database(t), waitContext(t)
 	a := viaPgx.open(t, url, postgres.Options{}, nil)

@@ -88,7 +88,7 @@ func schemaOption[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 }
 
-func TestMigrateBesideOldRelease(t *testing.T) { onBoth(t, duringOldMigration, duringOldMigration) }
+func TestMigrateDuringOldMigration(t *testing.T) { onBoth(t, duringOldMigration, duringOldMigration) }
 
 // The first release migrates to version 1 while it holds a session-level advisory lock. Migrate must wait for it.
 func duringOldMigration[Tx any](t *testing.T, c client[Tx], url string) {

@@ -136,7 +136,7 @@ func vanishedMachine[Tx any](t *testing.T, c client[Tx], url string) {
 }
 
 // The server ends the transaction of a machine that vanishes while it sends a result.
-func TestVanishedWithinResult(t *testing.T) {
+func TestClientVanishesDuringResult(t *testing.T) {
 	testutil.Slow(t)
 	postgrestest.Require(t)
 	if runtime.GOOS != "linux" {
@@ -172,7 +172,7 @@ func (f beforeCommit) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.Tr
 
 func (beforeCommit) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-func TestVanishedInMigrate(t *testing.T) { onBoth(t, vanishedInMigrate, vanishedInMigrate) }
+func TestClientVanishesDuringMigrate(t *testing.T) { onBoth(t, vanishedInMigrate, vanishedInMigrate) }
 
 func vanishedInMigrate[Tx any](t *testing.T, c client[Tx], url string) {
 	other := c.open(t, url, postgres.Options{}, nil)

@@ -247,7 +247,7 @@ func TestSavepoints(t *testing.T) {
 
 // Whatever the second handler in a transaction does, the first handler's effect is committed if and only if Transact
 // succeeds.
-func TestHandlerBesideOther(t *testing.T) {
+func TestHandlersShareTransaction(t *testing.T) {
 	db, pool, _ := open(t)
 	ctx := t.Context()
 	const insert = "INSERT INTO effects VALUES ($1)"

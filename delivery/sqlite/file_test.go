@@ -29,7 +29,7 @@ func openWith(t *testing.T, file, settings string) *sql.DB {
 	return db
 }
 
-func TestMigrateRefusesToLoseCommits(t *testing.T) {
+func TestMigrateRefusesUnsafeSettings(t *testing.T) {
 	for _, c := range []struct{ settings, refusal string }{
 		{"_journal_mode=WAL&_synchronous=FULL", ""},
 		{"_journal_mode=TRUNCATE&_synchronous=FULL", ""},
@@ -148,7 +148,7 @@ func TestBusyApplication(t *testing.T) {
 }
 
 // A copy of the files of an open database, which is what a killed process leaves, has all committed messages.
-func TestKill(t *testing.T) {
+func TestCommitSurvivesKill(t *testing.T) {
 	file, copied := filepath.Join(t.TempDir(), "app.db"), filepath.Join(t.TempDir(), "app.db")
 	d, q := queue(t, open(t, file))
 	all := messages("", 100)

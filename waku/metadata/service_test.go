@@ -190,7 +190,7 @@ func TestAsksLightClientTwice(t *testing.T) {
 	})
 }
 
-func TestAsksEveryPeerAndTellsChanges(t *testing.T) {
+func TestAsksEveryPeerAndAnnouncesChanges(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		answer := []byte{cluster, 3, packed, 1, 7}
 		own := p2ptest.Host(t)

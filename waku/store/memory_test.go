@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/internal/wire"
 )
 
-func TestMemory(t *testing.T) {
+func TestMemoryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const fullPage = 15 << 20
 		m := newMemoryBudget(128 << 20)

@@ -125,7 +125,7 @@ func TestStatuses(t *testing.T) {
 }
 
 // Pages with data omit the messages that go-waku refuses, and no page is empty before the end.
-func TestInvalidMessagesSpoilNoPage(t *testing.T) {
+func TestPagesOmitInvalidMessages(t *testing.T) {
 	t.Parallel()
 	stored := rows(12, 1)
 	for _, i := range []int{0, 1, 2, 5, 11} {
@@ -158,7 +158,7 @@ func TestInvalidMessagesSpoilNoPage(t *testing.T) {
 	}
 }
 
-func TestOwnQueryIsRefusedAlike(t *testing.T) {
+func TestLocalQueryReturnsStatusError(t *testing.T) {
 	t.Parallel()
 	_, err := start(t, nil, Options{}).Query(t.Context(), Request{Cursor: new(message.Hash)})
 	if status, ok := errors.AsType[*StatusError](err); !ok || status.Code != StatusFailed {

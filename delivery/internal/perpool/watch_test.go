@@ -56,7 +56,7 @@ func (c clients) send(ctx context.Context, db *sql.DB) {
 }
 
 // Each case runs a handler while clients load its pool, and checks when Watch rolls it back and whether Watch warns.
-func TestRule(t *testing.T) {
+func TestRollbacksAndWarnings(t *testing.T) {
 	const (
 		fullRun     = time.Minute
 		stuck       = time.Hour

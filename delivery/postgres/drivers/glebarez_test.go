@@ -23,7 +23,7 @@ const ordersTopic = "/waku/2/rs/0/0"
 
 // A program can link both GORM's SQLite dialector glebarez and a node, if it replaces the driver module as in
 // go-sqlite/.
-func TestGlebarezBesideNode(t *testing.T) {
+func TestGlebarezWithNode(t *testing.T) {
 	billingORM, inbox := openGlebarez(t)
 	check(t, billingORM.Exec("CREATE TABLE invoices (item TEXT UNIQUE)").Error)
 	billed := make(chan error, 1)

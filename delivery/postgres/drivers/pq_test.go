@@ -73,7 +73,7 @@ func TestPq(t *testing.T) {
 	t.Run("Delivery", func(t *testing.T) { deliverytest.ExerciseDelivery(t, b) })
 }
 
-func TestPqGivesWay(t *testing.T) {
+func TestPqSerializationFailure(t *testing.T) {
 	db := postgres.NewSQL(connect(t, postgrestest.Database(t), 1))
 	err := db.Transact(t.Context(), func(tx *sql.Tx) error {
 		return exec(t.Context(), tx, "DO $$ BEGIN RAISE serialization_failure; END $$")
