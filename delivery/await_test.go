@@ -77,7 +77,8 @@ type hookedDB struct {
 }
 
 func (s hookedDB) Transact(ctx context.Context, write func(string) error) error {
-	if s.before(); ctx.Err() != nil {
+	s.before()
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return s.fakeDB.Transact(ctx, write)
@@ -179,7 +180,8 @@ func TestNoClaimBeforeRenewal(t *testing.T) {
 		}
 		time.AfterFunc(2*time.Second, func() { db.change(func() { db.messages = append(db.messages, outgoing(2)) }) })
 		time.AfterFunc(5*time.Second, func() { close(db.free) })
-		began, second := time.Now(), time.Duration(0)
+		began := time.Now()
+		second := time.Duration(0)
 		runFor(t, d, 10*time.Second, func(_ context.Context, _ string, data []byte) error {
 			if data[0] == 1 {
 				time.Sleep(8 * time.Second)

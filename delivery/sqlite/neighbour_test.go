@@ -81,7 +81,8 @@ func TestApplicationWritesBetweenHandlers(t *testing.T) {
 		}
 		waits = append(waits, d.Stats().Completed-before)
 	}
-	if slices.Sort(waits); waits[3] > 20 { // about 2 on an idle machine
+	slices.Sort(waits)
+	if waits[3] > 20 { // about 2 on an idle machine
 		t.Errorf("the writes waited for %v handlers", waits)
 	}
 }

@@ -183,7 +183,8 @@ func TestAsksLightClientTwice(t *testing.T) {
 		for want, answer := range map[int][]byte{1: {cluster, 3, shard, 0}, 2: {cluster, 3}} {
 			other, requests := answeringHost(t, answer)
 			p2ptest.Connect(t, other, own)
-			if <-time.After(time.Minute); len(requests) != want {
+			<-time.After(time.Minute)
+			if len(requests) != want {
 				t.Errorf("a peer that answers %x got %d requests, want %d", answer, len(requests), want)
 			}
 		}

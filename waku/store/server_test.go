@@ -145,7 +145,8 @@ func TestPagesOmitInvalidMessages(t *testing.T) {
 				first.Bytes(51, hash(lastInDirection(got, direction == 1)))) {
 				all = append(all, got...)
 			}
-			if slices.Sort(all); !slices.Equal(all, []int{3, 4, 9, 10}) {
+			slices.Sort(all)
+			if !slices.Equal(all, []int{3, 4, 9, 10}) {
 				t.Errorf("limit %d, forward %d: got %v", limit, direction, all)
 			}
 		}
