@@ -32,15 +32,15 @@ func TestAutoshardVectors(t *testing.T) {
 }
 
 func TestAutoshardRefuses(t *testing.T) {
-	for topic, wantErrGeneration := range map[string]bool{
+	for topic, badGeneration := range map[string]bool{
 		"": false, " ": false, "chat": false, "app/1/room/proto": false, " /app/1/room/proto": false,
 		"/app/1/room": false, "/app/1/room/proto/": false, "/0/app/1/room/proto/more": false, "////": false,
 		"/a/app/1/room/proto": false, "/-1/app/1/room/proto": false,
 		"/0//1/room/proto": false, "/0/app//room/proto": false, "/0/app/1//proto": false, "/0/app/1/room/": false,
 		"/1/app/1/room/proto": true, "/1000/app/1/room/proto": true,
 	} {
-		if s, err := waku.Autoshard(topic, 0, 8); err == nil || errors.Is(err, waku.ErrGeneration) != wantErrGeneration {
-			t.Errorf("Autoshard(%q) = %v, %v; want an error, ErrGeneration: %v", topic, s, err, wantErrGeneration)
+		if s, err := waku.Autoshard(topic, 0, 8); err == nil || errors.Is(err, waku.ErrGeneration) != badGeneration {
+			t.Errorf("Autoshard(%q) = %v, %v; want an error, ErrGeneration: %v", topic, s, err, badGeneration)
 		}
 	}
 	for _, shards := range []int{-1, 0, waku.MaxShards + 1} {

@@ -154,7 +154,9 @@ func (a *app[Tx]) requireIn(tx Tx, sql, want string) {
 
 func (a *app[Tx]) accept(n byte) delivery.Receipt {
 	a.t.Helper()
-	receipts, err := a.db.Accept(waitContext(a.t), a.queue, func() []delivery.Entry { return []delivery.Entry{entry(n)} })
+	receipts, err := a.db.Accept(waitContext(a.t), a.queue, func() []delivery.Entry {
+		return []delivery.Entry{entry(n)}
+	})
 	check(a.t, err)
 	return receipts[0]
 }

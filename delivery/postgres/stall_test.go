@@ -25,14 +25,14 @@ func TestHandlerIgnoresContext(t *testing.T) { onBoth(t, ignoresContext, ignores
 func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 	a, other := c.start(t, url+"&pool_max_conns=1"), c.start(t, url)
 	a.run("CREATE TABLE effects (n INTEGER)")
-	uncancelled := context.Background()
+	detached := context.Background()
 	var n byte
 	for name, transact := range transactions[Tx]() {
 		for doing, hang := range map[string]func(tx Tx, begun func()){
 			"nothing":        func(_ Tx, begun func()) { begun() },
-			"long statement": func(tx Tx, begun func()) { begun(); _ = a.exec(uncancelled, tx, "SELECT pg_sleep(600)") },
+			"long statement": func(tx Tx, begun func()) { begun(); _ = a.exec(detached, tx, "SELECT pg_sleep(600)") },
 			"many statements": func(tx Tx, begun func()) {
-				for begun(); a.exec(uncancelled, tx, "INSERT INTO effects VALUES (2)") == nil; {
+				for begun(); a.exec(detached, tx, "INSERT INTO effects VALUES (2)") == nil; {
 				}
 			},
 		} {
@@ -43,13 +43,13 @@ func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 			var lateErr error
 			go func() {
 				ended <- transact(a, ctx, id, func(tx Tx) error {
-					err := a.exec(uncancelled, tx, "INSERT INTO effects VALUES (1)")
+					err := a.exec(detached, tx, "INSERT INTO effects VALUES (1)")
 					hang(tx, func() { close(begun) })
 					select {
 					case <-released:
 					case <-t.Context().Done():
 					}
-					lateErr = a.exec(uncancelled, tx, "INSERT INTO effects VALUES (3)")
+					lateErr = a.exec(detached, tx, "INSERT INTO effects VALUES (3)")
 					return err
 				})
 			}()

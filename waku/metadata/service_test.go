@@ -233,7 +233,9 @@ func TestOtherClusterIsDropped(t *testing.T) {
 		log.Await(t, "peer of another cluster dropped")
 		answerer, _ := answeringHost(t, body)
 		_ = own.Connect(p2ptest.Deadline(t), *host.InfoFromHost(answerer)) // fails if the peer is dropped at once
-		waitUntil(t, name+": both are dropped", func() bool { return !connected(own, asker) && !connected(own, answerer) })
+		waitUntil(t, name+": both are dropped", func() bool {
+			return !connected(own, asker) && !connected(own, answerer)
+		})
 		if !s.Foreign(asker.ID()) || !s.Foreign(answerer.ID()) || s.Stats().Dropped != 2 {
 			t.Errorf("%s: %+v, want two foreign peers", name, s.Stats())
 		}
@@ -290,7 +292,8 @@ func TestManyShardsFitNwaku(t *testing.T) {
 	p2ptest.Connect(t, other, own)
 	got, err := ask(t, other, own, frame(slices.Concat(request, []byte{packed}, frame(list))))
 	if err != nil || len(want) > 1024 || !bytes.Equal(got, frame(want)) {
-		t.Errorf("answer of %d bytes, error %v; want the lowest %d shards in %d bytes", len(got), err, listed, len(want))
+		t.Errorf("answer of %d bytes, error %v; want the lowest %d shards in %d bytes",
+			len(got), err, listed, len(want))
 	}
 	if theirs, _ := s.Shards(other.ID()); !slices.Equal(theirs, all) {
 		t.Errorf("read %d shards, want all", len(theirs))

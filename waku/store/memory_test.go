@@ -28,7 +28,8 @@ func TestMemoryBudget(t *testing.T) {
 			held = append(held, r)
 			return r.resize(ctx, bytes) == nil
 		}
-		if !reserve("a", fullPage) || reserve("a", fullPage) || !reserve("a", 512<<10) || reserve("a", 1) || !reserve("a", 0) {
+		if !reserve("a", fullPage) || reserve("a", fullPage) || !reserve("a", 512<<10) ||
+			reserve("a", 1) || !reserve("a", 0) {
 			t.Error("want one page of each kind for a peer")
 		}
 		for _, p := range []peer.ID{"b", "c", "d", "e", "f", "g"} {

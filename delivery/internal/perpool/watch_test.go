@@ -89,7 +89,10 @@ func TestRollbacksAndWarnings(t *testing.T) {
 			clients: []clients{{n: 2, query: stuck}, {n: 5, timeout: 20 * time.Millisecond}},
 		},
 		{name: "nobody waits for a lock", size: 3, clients: []clients{{n: 9, query: stuck}}, blocks: no, lasts: fullRun, warns: true},
-		{name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, lasts: unconfirmed, warns: true},
+		{
+			name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}},
+			lasts: unconfirmed, warns: true,
+		},
 		{name: "database still cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, lasts: fullRun, warns: true},
 		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: checkInterval + 8*lockQueryInterval, warns: true},
 		{name: "slow handler gets through", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 6, blocks: yes, lasts: fullRun, warns: true},
