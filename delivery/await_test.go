@@ -30,12 +30,12 @@ func runFor(t *testing.T, d *delivery.Delivery[string], duration time.Duration, 
 // A Publisher that ignores its context costs its own message an attempt, and holds up neither the others nor Run.
 func TestHangingPublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u := &fakeDB{messages: []delivery.Claimed{outgoing(1), outgoing(2)}}
-		d := u.delivery(t, delivery.Options{Workers: 1})
+		db := &fakeDB{messages: []delivery.Claimed{outgoing(1), outgoing(2)}}
+		d := db.delivery(t, delivery.Options{Workers: 1})
 		runFor(t, d, time.Second, func(context.Context, string, []byte) error { <-t.Context().Done(); return nil })
-		if len(u.settled) != 2 || u.settled[1].Action != delivery.Retry || !strings.Contains(u.settled[1].Reason, "Options.Timeout") ||
-			u.settled[0] != (delivery.Outcome{ID: 2, Action: delivery.Release}) {
-			t.Errorf("got outcomes %+v, want a release, and a failure that names Options.Timeout", u.settled)
+		if len(db.settled) != 2 || db.settled[1].Action != delivery.Retry || !strings.Contains(db.settled[1].Reason, "Options.Timeout") ||
+			db.settled[0] != (delivery.Outcome{ID: 2, Action: delivery.Release}) {
+			t.Errorf("got outcomes %+v, want a release, and a failure that names Options.Timeout", db.settled)
 		}
 		if s := d.Stats(); s.Hung != 1 || s.Failed != 1 {
 			t.Errorf("got stats %+v", s)
@@ -46,15 +46,15 @@ func TestHangingPublisher(t *testing.T) {
 // Run stops claiming while too many calls hang, and resumes when those calls have returned.
 func TestHungCallsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u := new(fakeDB)
+		db := new(fakeDB)
 		var stopRefilling atomic.Bool
-		u.claimed = func() {
+		db.onClaim = func() {
 			if !stopRefilling.Load() {
-				u.change(func() { u.messages = append(u.messages, outgoing(1)) })
+				db.change(func() { db.messages = append(db.messages, outgoing(1)) })
 			}
 		}
-		u.claimed()
-		d := u.delivery(t, delivery.Options{Workers: 1, Timeout: time.Second, Poll: time.Minute})
+		db.onClaim()
+		d := db.delivery(t, delivery.Options{Workers: 1, Timeout: time.Second, Poll: time.Minute})
 		unblock := make(chan struct{})
 		time.AfterFunc(time.Hour, func() {
 			if n := d.Stats().Hung; n != 1000 {
@@ -70,14 +70,14 @@ func TestHungCallsAreBounded(t *testing.T) {
 	})
 }
 
-// hookedDB calls its function before at the start of each transaction.
+// hookedDB calls onBegin at the start of each transaction.
 type hookedDB struct {
 	*fakeDB
-	before func()
+	onBegin func()
 }
 
 func (s hookedDB) Transact(ctx context.Context, write func(string) error) error {
-	s.before()
+	s.onBegin()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -99,7 +99,7 @@ func (s hookedDB) inbox(t *testing.T, h delivery.Handler[string]) *delivery.Deli
 	return d
 }
 
-// A transaction that never answers, whatever its context says, does not cost the message an attempt.
+// A transaction that hangs, even after its context has ended, does not cost the message an attempt.
 func TestDatabaseNeverAnswers(t *testing.T) {
 	// Transaction 1 claims the message, and transaction 2 runs its handler.
 	for hungTx, want := range map[int64]delivery.Action{1: delivery.Done, 2: delivery.Release} {
@@ -119,7 +119,7 @@ func TestDatabaseNeverAnswers(t *testing.T) {
 	}
 }
 
-// The wait for a connection or for SQLite's write lock is not taken from a handler's time.
+// The wait for a connection or for SQLite's write lock does not count against a handler's timeout.
 func TestSlowBegin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := hookedDB{new(fakeDB), func() { time.Sleep(delivery.DefaultTimeout / 2) }}
@@ -169,8 +169,8 @@ func (r slowRenewalDB) Renew(ctx context.Context, _ int64, _ time.Duration) erro
 	}
 }
 
-// A process claims nothing while a lease renewal waits for the database, or it would take its own messages for
-// abandoned.
+// A process claims nothing while a lease renewal waits for the database. Otherwise it could claim its own
+// messages again, as abandoned ones.
 func TestNoClaimBeforeRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := slowRenewalDB{&fakeDB{messages: []delivery.Claimed{outgoing(1)}}, make(chan struct{})}
@@ -181,17 +181,17 @@ func TestNoClaimBeforeRenewal(t *testing.T) {
 		time.AfterFunc(2*time.Second, func() { db.change(func() { db.messages = append(db.messages, outgoing(2)) }) })
 		time.AfterFunc(5*time.Second, func() { close(db.free) })
 		began := time.Now()
-		second := time.Duration(0)
+		secondAt := time.Duration(0)
 		runFor(t, d, 10*time.Second, func(_ context.Context, _ string, data []byte) error {
 			if data[0] == 1 {
 				time.Sleep(8 * time.Second)
 			} else {
-				second = time.Since(began)
+				secondAt = time.Since(began)
 			}
 			return nil
 		})
-		if second < 5*time.Second || second > 6*time.Second {
-			t.Errorf("the second message was claimed after %v, want just after the renewal at 5s", second)
+		if secondAt < 5*time.Second || secondAt > 6*time.Second {
+			t.Errorf("the second message was claimed after %v, want just after the renewal at 5s", secondAt)
 		}
 	})
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// endlessDB has an endless queue. A test can make it roll back the next handler, as if for a lock cycle.
+// endlessDB has an endless queue. A test can make it roll back the next handler, as if for a lock cycle. In
+// such a cycle, a handler waits for a connection of a full pool whose other users wait for that handler's locks.
 type endlessDB struct {
 	*fakeDB
 	data  []byte
@@ -136,8 +137,8 @@ func (m opaqueLockDB) withRowLock(ctx context.Context, f func() error) error {
 	}
 }
 
-// Handlers lock a row and read through a small pool, while the application writes to that row. Each cycle stalls
-// both for 5 s. The cycles must end, instead of beginning again as soon as a short cooldown is over.
+// Handlers lock a row and read through a small pool, while the application writes to that row. Each lock cycle
+// stalls both for 5 s. The cycles must end, instead of beginning again as soon as a short cooldown is over.
 func TestUnconfirmedCyclesEnd(t *testing.T) {
 	const settling, observed, writeEvery = 25 * time.Second, 30 * time.Second, 400 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
@@ -216,7 +217,7 @@ func (r *erroringDB) Transact(ctx context.Context, write func(string) error) err
 }
 
 // Transaction.Repeats, which lengthens the delay before the next rollback, grows with every rollback for a lock cycle.
-// Other conflicts do not count.
+// Other causes of ErrGaveWay do not count.
 func TestRollbacksAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := &erroringDB{endlessDB: &endlessDB{fakeDB: new(fakeDB), data: sealed(t, "order").Bytes()}}

@@ -21,7 +21,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// startWriters has the application update the stock at each interval. Each update gives up after timeout.
+// startWriters has the application run addStock at each interval. Each update gives up after timeout.
 func (s *shop) startWriters(interval, timeout time.Duration) {
 	s.background.Go(func() {
 		for lifecycle.Sleep(s.Context(), interval) == nil {
@@ -34,7 +34,7 @@ func (s *shop) startWriters(interval, timeout time.Duration) {
 	})
 }
 
-// lockAndSleep returns a handler that holds the lock of the stock for a time, and never uses the pool.
+// lockAndSleep returns a handler that locks the row of the stock table for d, and never uses the pool.
 func lockAndSleep(d time.Duration) func(context.Context, execute) error {
 	return func(ctx context.Context, inTx execute) error {
 		if err := inTx(ctx, addStock); err != nil {
@@ -44,7 +44,8 @@ func lockAndSleep(d time.Duration) func(context.Context, execute) error {
 	}
 }
 
-// A slow handler looks like a lock cycle. It is rolled back after 1 s and after 2 s, and its third call completes.
+// While writers fill the pool and wait for its lock, a slow handler looks like a lock cycle (see shop.lockCycle). It is
+// rolled back after 1 s and after 2 s, and its third call completes.
 func TestSlowHandlerCompletes(t *testing.T) {
 	testutil.Slow(t)
 	onPostgres(t, 4, func(s *shop) {
@@ -86,7 +87,7 @@ func (s *shop) hiddenCycle() service {
 func TestLockCycleWithDeadlines(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	for name, open := range map[string]func(*testing.T, string, int) *shop{"pgx": shopOnPgx, "sql": shopOnSQL, "pool below": shopOnPoolBelow} {
+	for name, open := range map[string]func(*testing.T, string, int) *shop{"pgx": shopOnPgx, "sql": shopOnSQL, "pool below": shopOnStacked} {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, postgrestest.Database(t), 10)
 			s.drain(s.hiddenCycle(), 1, 1)
@@ -137,7 +138,7 @@ func TestHandlersOnPoolBelow(t *testing.T) {
 	const messages = 30
 	for _, c := range []struct{ size, deliveries int }{{4, 1}, {2, 1}, {6, 2}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			s := shopOnPoolBelow(t, postgrestest.Database(t), c.size)
+			s := shopOnStacked(t, postgrestest.Database(t), c.size)
 			var running atomic.Int64
 			var services []service
 			for i := range c.deliveries {

@@ -24,6 +24,7 @@ func (d *slowBeginDB) Transact(ctx context.Context, write func(string) error) er
 	return err
 }
 
+// Whatever Options.Timeout is, a transaction that takes 250 ms to begin is not rolled back for starting too late.
 func TestEveryTimeoutLeavesTimeToBegin(t *testing.T) {
 	for _, seconds := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 15, 20, 25, 30, 45, 60, 90, 120, 180, 240, 300} {
 		timeout := time.Duration(seconds) * time.Second

@@ -38,15 +38,15 @@ func (r requeueingDB) Settle(_ context.Context, _ string, _ int64, outcomes []de
 func TestRepeatsAreCounted(t *testing.T) {
 	once := func(f func(*testing.T, *fakeDB) error) func(*testing.T, *fakeDB) error {
 		var done atomic.Bool
-		return func(t *testing.T, u *fakeDB) error {
+		return func(t *testing.T, db *fakeDB) error {
 			if done.Swap(true) {
 				return nil
 			}
-			return f(t, u)
+			return f(t, db)
 		}
 	}
-	failNext := func(_ *testing.T, u *fakeDB) error {
-		u.change(func() { u.fails = 1 })
+	failNext := func(_ *testing.T, db *fakeDB) error {
+		db.change(func() { db.fails = 1 })
 		return nil
 	}
 	for _, c := range []struct {
@@ -73,12 +73,12 @@ func TestRepeatsAreCounted(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				u := new(fakeDB)
+				db := new(fakeDB)
 				for id := range int64(3) {
-					u.messages = append(u.messages, delivery.Claimed{Entry: delivery.Entry{Topic: "in", Data: sealed(t, "order").Bytes()}, ID: id + 1, Attempt: 1})
+					db.messages = append(db.messages, delivery.Claimed{Entry: delivery.Entry{Topic: "in", Data: sealed(t, "order").Bytes()}, ID: id + 1, Attempt: 1})
 				}
 				var log strings.Builder
-				d, err := delivery.New(requeueingDB{u, slices.Clone(u.messages)}, delivery.Options{Consumer: "test", Batch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				d, err := delivery.New(requeueingDB{db, slices.Clone(db.messages)}, delivery.Options{Consumer: "test", Batch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 				if err := errors.Join(err, d.Migrate(t.Context())); err != nil {
 					t.Fatal(err)
 				}
@@ -86,7 +86,7 @@ func TestRepeatsAreCounted(t *testing.T) {
 				d.Handle("in", func(_ context.Context, _ string, m delivery.Message) error {
 					calls.Add(1)
 					if m.ID == 2 {
-						return c.second(t, u)
+						return c.second(t, db)
 					}
 					return nil
 				})

@@ -19,7 +19,7 @@ import (
 // waitTimeout bounds the wait for what must happen within a second or two.
 const waitTimeout = 30 * time.Second
 
-// database is what both kinds of Database implement.
+// database is what the Databases for pgx and for database/sql both implement.
 type database[Tx any] interface {
 	delivery.Database[Tx]
 	delivery.Bookkeeper[Tx]
@@ -28,6 +28,7 @@ type database[Tx any] interface {
 
 // client is one of the two ways in which an application uses PostgreSQL.
 type client[Tx any] struct {
+	// connect returns a Database, and the function for app.begin.
 	connect func(t *testing.T, config *pgxpool.Config, o postgres.Options) (database[Tx], func(write func(Tx) error) error)
 	exec    func(ctx context.Context, tx Tx, sql string) error
 	query   func(ctx context.Context, tx Tx, sql string) ([]string, error)

@@ -13,7 +13,8 @@ const serializable = "&default_transaction_isolation=serializable"
 
 func TestTransactionSettings(t *testing.T) { onBoth(t, transactionSettings, transactionSettings) }
 
-// Handlers get the application's isolation level. They get its timeouts too, where those expire before their deadline.
+// Handlers get the application's isolation level. They keep its timeouts too, if those expire before the handler's
+// deadline.
 func transactionSettings[Tx any](t *testing.T, c client[Tx], url string) {
 	a := c.start(t, url+serializable+"&statement_timeout=2min&pool_max_conns=1")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -35,10 +36,12 @@ func transactionSettings[Tx any](t *testing.T, c client[Tx], url string) {
 	a.require(`SELECT name FROM pg_settings WHERE source = 'session'`, "[]")
 }
 
-func TestSerializationFailureIsErrGaveWay(t *testing.T) { onBoth(t, gaveWay, gaveWay) }
+func TestSerializationFailureIsErrGaveWay(t *testing.T) {
+	onBoth(t, failsToSerialize, failsToSerialize)
+}
 
 // A serialization failure is ErrGaveWay wherever it happens.
-func gaveWay[Tx any](t *testing.T, c client[Tx], url string) {
+func failsToSerialize[Tx any](t *testing.T, c client[Tx], url string) {
 	a, ctx := c.start(t, url+serializable), t.Context()
 	a.run("CREATE TABLE a AS SELECT 0 AS n; CREATE TABLE b AS SELECT 0 AS n")
 	id := a.lease(1)
@@ -69,10 +72,10 @@ func gaveWay[Tx any](t *testing.T, c client[Tx], url string) {
 	a.complete(id)
 }
 
-func TestOwnStatementsNeverGiveWay(t *testing.T) { onBoth(t, neverGiveWay, neverGiveWay) }
+func TestOwnStatementsNeverGiveWay(t *testing.T) { onBoth(t, acceptWaits, acceptWaits) }
 
 // Accept waits for a transaction that stores the same message, and then sees its receipt.
-func neverGiveWay[Tx any](t *testing.T, c client[Tx], url string) {
+func acceptWaits[Tx any](t *testing.T, c client[Tx], url string) {
 	a, ctx := c.start(t, url+serializable), waitContext(t)
 	var receipts []delivery.Receipt
 	accepted := make(chan error, 1)
@@ -126,6 +129,7 @@ func transactMessage[Tx any](t *testing.T, c client[Tx], url string) {
 	a.run("CREATE TABLE effects (n INTEGER PRIMARY KEY)")
 	id := a.lease(1)
 	effect := func(tx Tx) error { return a.exec(ctx, tx, "INSERT INTO effects VALUES (1)") }
+	// MP001 is the SQLSTATE of a lost lease. If a handler raises it, that is an ordinary error.
 	for name, write := range map[string]func(Tx) error{
 		"error":         func(tx Tx) error { return errors.Join(effect(tx), errors.New("no")) },
 		"ignored error": func(tx Tx) error { _, _ = effect(tx), effect(tx); return nil },

@@ -42,7 +42,7 @@ func documentedGrants(t *testing.T) string {
 	return strings.Join(grants, "\n")
 }
 
-// The manual's way back to version 7 keeps the messages, and the tables can be migrated again.
+// The manual's downgrade to schema version 7 keeps the messages, and the tables can be migrated again.
 func TestDocumentedDowngrade(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/upgrading.md")
@@ -207,7 +207,8 @@ func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 }
 
-// At REPEATABLE READ, a handler always loses a row to a faster writer.
+// At REPEATABLE READ, each call of a handler fails, because another writer updates its row first. The message is
+// postponed, with the SQLSTATE in the reason.
 func TestEndlessSerializationFailure(t *testing.T) {
 	t.Parallel()
 	url, ctx := postgrestest.Database(t), waitContext(t)
@@ -271,7 +272,7 @@ func TestMigrateWhileHandlerRuns(t *testing.T) {
 	}
 }
 
-// drain has h handle some messages of db with default options, and waits until they are completed without a failure.
+// drain has h handle that many messages with default options, and waits until they are completed without a failure.
 func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
 	t.Helper()
 	ctx, stop := context.WithCancel(waitContext(t))
@@ -296,8 +297,8 @@ func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h deli
 
 func TestHandlerCallsTransact(t *testing.T) { onBoth(t, callsTransact, callsTransact) }
 
-// The pool has one slot for handlers, and the handler holds it while it calls Transact. With a wrapper that embeds
-// delivery.Database, the claims go through Transact too.
+// A pool of two connections admits one handler at a time. That limit must not block the handler's own call of Transact.
+// With a wrapper that embeds delivery.Database, the claims go through Transact too.
 func callsTransact[Tx any](t *testing.T, c client[Tx], url string) {
 	a := c.start(t, url+"&pool_max_conns=2")
 	type wrapper struct{ delivery.Database[Tx] }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// unprepared makes pgx work through every version of PgBouncer.
+	// unprepared turns off prepared statements, so that pgx works with every version of PgBouncer.
 	unprepared = "&default_query_exec_mode=exec"
 	// roundRobin gives consecutive transactions of a client different sessions.
 	roundRobin = "server_round_robin = 1"

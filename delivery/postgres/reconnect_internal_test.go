@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// withMinimums is the end of a connection string that a pool of one connection must override.
+// withMinimums adds pool sizes to a connection string. poolOfOneLike must override them.
 const withMinimums = "&pool_max_conns=4&pool_min_conns=2&pool_min_idle_conns=2"
 
 func must(t *testing.T, err error) {

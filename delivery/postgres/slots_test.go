@@ -11,33 +11,32 @@ import (
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
-// poolBelow is a driver with its own pool, below that of database/sql. The channel holds a value for each connection in
-// use.
-type poolBelow chan struct{}
+// underlyingPool is a driver with its own pool. The channel holds a value for each connection in use.
+type underlyingPool chan struct{}
 
-type connBelow struct {
+type pooledConn struct {
 	driver.Conn
-	pool poolBelow
+	pool underlyingPool
 }
 
-func (p poolBelow) Connect(ctx context.Context) (driver.Conn, error) {
+func (p underlyingPool) Connect(ctx context.Context) (driver.Conn, error) {
 	select {
 	case p <- struct{}{}:
-		return connBelow{pool: p}, nil
+		return pooledConn{pool: p}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-func (poolBelow) Driver() driver.Driver { return nil }
+func (underlyingPool) Driver() driver.Driver { return nil }
 
-func (c connBelow) Close() error {
+func (c pooledConn) Close() error {
 	<-c.pool
 	return nil
 }
 
-// startHandlers has up to n handlers each take a slot from s, as for a Delivery with four workers, and a connection. It
-// returns how many got a slot.
+// startHandlers starts up to n handlers of a Delivery with four workers, and returns how many have started. Each takes
+// a slot from s, the semaphore that limits concurrent handlers, and then a connection.
 func startHandlers(t *testing.T, s *handlerSlots, db *sql.DB, n int) (started int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -52,26 +51,26 @@ func startHandlers(t *testing.T, s *handlerSlots, db *sql.DB, n int) (started in
 	return started
 }
 
-func openBelow(t *testing.T, below poolBelow) *sql.DB {
-	db := sql.OpenDB(below)
+func openOn(t *testing.T, pool underlyingPool) *sql.DB {
+	db := sql.OpenDB(pool)
 	db.SetMaxIdleConns(0)
 	t.Cleanup(func() { _ = db.Close() })
 	return db
 }
 
 func TestSlots(t *testing.T) {
-	for name, c := range map[string]struct{ below, bound, handlers, want int }{
-		"one connection":             {below: 1, handlers: 4, want: 1},
-		"defaults of both libraries": {below: 4, handlers: 4, want: 3},
-		"just enough":                {below: 5, handlers: 4, want: 4},
-		"two Deliveries":             {below: 7, handlers: 8, want: 6},
-		"roomy for three Deliveries": {below: 13, handlers: 12, want: 12},
-		"stated size":                {below: 100, bound: 7, handlers: 12, want: 6},
+	for name, c := range map[string]struct{ pool, maxOpen, handlers, want int }{
+		"one connection":             {pool: 1, handlers: 4, want: 1},
+		"defaults of both libraries": {pool: 4, handlers: 4, want: 3},
+		"just enough":                {pool: 5, handlers: 4, want: 4},
+		"two Deliveries":             {pool: 7, handlers: 8, want: 6},
+		"roomy for three Deliveries": {pool: 13, handlers: 12, want: 12},
+		"stated size":                {pool: 100, maxOpen: 7, handlers: 12, want: 6},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				db := openBelow(t, make(poolBelow, c.below))
-				db.SetMaxOpenConns(c.bound)
+				db := openOn(t, make(underlyingPool, c.pool))
+				db.SetMaxOpenConns(c.maxOpen)
 				if started := startHandlers(t, newHandlerSlots(), db, c.handlers); started != c.want {
 					t.Errorf("%d handlers run, want %d", started, c.want)
 				}
@@ -83,14 +82,14 @@ func TestSlots(t *testing.T) {
 // Connections that the application held while the pool was first counted become slots at the next count.
 func TestSlotsAreCountedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		below := make(poolBelow, 5)
-		s, db := newHandlerSlots(), openBelow(t, below)
+		pool := make(underlyingPool, 5)
+		s, db := newHandlerSlots(), openOn(t, pool)
 		for range 3 {
-			below <- struct{}{}
+			pool <- struct{}{}
 		}
 		first := startHandlers(t, s, db, 4)
 		for range 3 {
-			<-below
+			<-pool
 		}
 		early := startHandlers(t, s, db, 3)
 		time.Sleep(firstRecountDelay)
@@ -100,11 +99,11 @@ func TestSlotsAreCountedAgain(t *testing.T) {
 	})
 }
 
-// A sql.DB that keeps idle connections has no pool below it. If it is unbounded, no connections are opened to count
+// A sql.DB that keeps idle connections has no underlying pool. If it is unbounded, no connections are opened to count
 // them.
 func TestUnboundedPoolIsNotCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		opened := make(poolBelow, 100)
+		opened := make(underlyingPool, 100)
 		db := sql.OpenDB(opened)
 		defer db.Close()
 		if err := db.PingContext(t.Context()); err != nil {

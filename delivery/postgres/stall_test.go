@@ -68,7 +68,7 @@ func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 	a.require("SELECT n::text FROM effects", "[]")
 }
 
-// A statement is cancelled even if nobody reads its result, and so nobody sees the connection fail.
+// A statement is cancelled even if the handler never reads its rows, and so never sees the connection fail.
 func TestHandlerKeepsRows(t *testing.T) {
 	t.Parallel()
 	a := viaPgx.start(t, postgrestest.Database(t))
@@ -205,7 +205,7 @@ func contextEndsWithCommit[Tx any](t *testing.T, c client[Tx], url string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	a := c.open(t, url+"&pool_max_conns=1", postgres.Options{}, afterCommit(cancel))
-	// database/sql pings a connection that has not been reused within a second, which would hide the fault.
+	// database/sql pings a connection that has not been reused within a second, which would hide a closed one.
 	_ = a.begin(func(Tx) error { return errors.New("roll back") })
 	check(t, a.db.Transact(ctx, func(tx Tx) error { return a.exec(ctx, tx, "CREATE TABLE effects AS SELECT 'one' AS n") }))
 	a.require("SELECT n FROM effects", "[one]")
@@ -253,7 +253,8 @@ func readOnlyServer[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 }
 
-// With pgx, Enqueue drops the connection of the application's transaction too, unless only the transaction is read-only.
+// With pgx, Enqueue closes the connection of the application's transaction if the session is read-only, but not if only
+// the transaction is.
 func TestEnqueueOnReadOnlyServer(t *testing.T) {
 	db, pool, queue := open(t)
 	dropped := func(o pgx.TxOptions, prepare string) bool {

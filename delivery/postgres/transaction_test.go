@@ -43,7 +43,7 @@ func entry(n byte) delivery.Entry {
 	return delivery.Entry{Identity: delivery.Identity{n}, Data: []byte{n}}
 }
 
-// claim leases what is due, in a transaction of its own.
+// claim leases the messages that are due, in a transaction of its own.
 func claim(t *testing.T, db *postgres.Database, queue, token int64) (ids []int64) {
 	t.Helper()
 	check(t, db.Transact(t.Context(), func(tx pgx.Tx) error {
@@ -81,7 +81,7 @@ func TestLowerIDCommitsLater(t *testing.T) {
 	}
 }
 
-// Accept has no receipts if the commit fails, though the server has sent them by then.
+// Accept returns no receipts if the commit fails, though the server has sent them by then.
 func TestAcceptFailsAtCommit(t *testing.T) {
 	db, pool, queue := open(t)
 	_, err := pool.Exec(t.Context(), `CREATE FUNCTION refuse() RETURNS TRIGGER LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused'; END $$;
@@ -290,7 +290,7 @@ func TestHandlersShareTransaction(t *testing.T) {
 			ctx, end := context.WithCancel(ctx)
 			defer end()
 			_ = db.Savepoint(t.Context(), tx, func(tx pgx.Tx) error { return c.handle(ctx, end, tx) })
-			_, err := tx.Exec(t.Context(), "SELECT 1") // stands for the write of both outcomes
+			_, err := tx.Exec(t.Context(), "SELECT 1") // stands in for the worker's Settle
 			return err
 		})
 		var committed bool

@@ -68,7 +68,7 @@ func BenchmarkInsert(b *testing.B) {
 	}
 }
 
-// BenchmarkPut stores new messages beside retained receipts. An operation is one message.
+// BenchmarkPut stores new messages in a database that has retained others. An operation is one message.
 func BenchmarkPut(b *testing.B) {
 	for _, retained := range []int{0, 10_000} {
 		b.Run(fmt.Sprint("retained=", retained), func(b *testing.B) {
@@ -125,8 +125,8 @@ func BenchmarkDrain(b *testing.B) {
 	}
 }
 
-// BenchmarkClaim claims messages of many tenants, beside others that are not due. An operation is
-// one message.
+// BenchmarkClaim claims messages of many tenants, while others are dead (state 3) or wait for a retry (state 2). An
+// operation is one message.
 func BenchmarkClaim(b *testing.B) {
 	for _, c := range []struct{ tenants, dead int }{{1, 0}, {10_000, 0}, {10, 100_000}} {
 		b.Run(fmt.Sprintf("tenants=%d/dead=%d", c.tenants, c.dead), func(b *testing.B) {

@@ -18,7 +18,7 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 )
 
-// openWith opens a database file as an application may do it.
+// openWith opens a database file with the given settings, instead of those of sqlite.Open.
 func openWith(t *testing.T, file, settings string) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+file+"?_pragma=fullfsync(1)&"+settings)
@@ -61,8 +61,8 @@ func TestMigrateRefusesLaterVersion(t *testing.T) {
 	}
 }
 
-// TestTwoProcesses claims through two pools on one file. Their transactions begin without the write
-// lock, and do not wait for it.
+// TestTwoProcesses claims through two pools on one file. Neither sets _txlock or a busy timeout, so BEGIN does
+// not take the write lock, and SQLite does not wait for it.
 func TestTwoProcesses(t *testing.T) {
 	const n, settings = 400, "_journal_mode=WAL&_synchronous=FULL"
 	file := filepath.Join(t.TempDir(), "app.db")
@@ -88,7 +88,7 @@ func TestTwoProcesses(t *testing.T) {
 			for more := true; more; {
 				d := []*sqlite.Database{d, other}[i%2]
 				if err := d.Transact(t.Context(), func(tx *sql.Tx) error {
-					if _, err := d.Hold(t.Context(), tx, 1, nil); err != nil { // reads first
+					if _, err := d.Hold(t.Context(), tx, 1, nil); err != nil { // a read before the first write
 						return err
 					}
 					batch, err := d.Claim(t.Context(), tx, q, delivery.Claim{Token: int64(i + 1), Limit: 10, Lease: time.Minute})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// SQLite takes what stands between "file://" and the next slash for a host.
+// SQLite reads the text between "file://" and the next slash as a host name.
 func TestDataSourceHasNoHost(t *testing.T) {
 	for path, want := range map[string]string{"C:/app/x.db": "/C:/app/x.db", "//server/share/x.db": "//server/share/x.db", "/app/x?.db": "/app/x?.db"} {
 		if u, err := url.Parse(dataSource(path)); err != nil || u.Host != "" || u.Path != want {

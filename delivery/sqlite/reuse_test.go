@@ -15,15 +15,15 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// lateInsert calls taken after Accept has taken its entries, and before it writes them.
+// lateInsert calls afterTake when Accept has taken its entries, but has not written them yet.
 type lateInsert struct {
 	delivery.Database[*sql.Tx]
-	taken func()
+	afterTake func()
 }
 
 func (l lateInsert) Accept(ctx context.Context, queue int64, take func() []delivery.Entry) ([]delivery.Receipt, error) {
 	return l.Database.Accept(ctx, queue, func() []delivery.Entry {
-		defer l.taken()
+		defer l.afterTake()
 		return take()
 	})
 }

@@ -26,11 +26,11 @@ func TestMain(m *testing.M) { p2ptest.Main(m) }
 const (
 	protocolID = "/vac/waku/metadata/1.0.0"
 
-	cluster   = 1 << 3 // field 1, a varint
-	shard     = 2 << 3
-	oldPacked = 2<<3 | 2 // field 2, length-delimited
-	unpacked  = 3 << 3
-	packed    = 3<<3 | 2
+	cluster   = 1 << 3   // field 1, a varint
+	shard     = 2 << 3   // field 2, one shard
+	oldPacked = 2<<3 | 2 // field 2, a list of shards
+	unpacked  = 3 << 3   // field 3, one shard
+	packed    = 3<<3 | 2 // field 3, a list of shards
 )
 
 func frame(body []byte) []byte { return append(binary.AppendUvarint(nil, uint64(len(body))), body...) }
@@ -176,6 +176,7 @@ func TestShardsOfPeers(t *testing.T) {
 	waitUntil(t, "the peer is forgotten", func() bool { _, known := s.Shards(other.ID()); return !known })
 }
 
+// A light client is a peer without shards. The second request is a workaround for js-waku.
 func TestAsksLightClientTwice(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		own := p2ptest.Host(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/wire"
 )
 
+// mplexConn claims to use mplex, by which the Server recognizes js-waku.
 type mplexConn struct{ network.Conn }
 
 func (mplexConn) ConnState() network.ConnectionState {

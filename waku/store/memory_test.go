@@ -55,7 +55,7 @@ func TestMemoryBudget(t *testing.T) {
 }
 
 // A page keeps its memory reserved while its peer does not read it. A request for another large page then gets status
-// 503, but pages of hashes are still served.
+// 503, but pages without message data are still served.
 func TestUnreadPageHoldsItsMemory(t *testing.T) {
 	t.Parallel()
 	f := start(t, rows(20, 100_000), Options{Memory: 3 << 20, Timeout: time.Hour})

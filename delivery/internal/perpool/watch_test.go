@@ -59,10 +59,11 @@ func (c clients) send(ctx context.Context, db *sql.DB) {
 func TestRollbacksAndWarnings(t *testing.T) {
 	const (
 		fullRun     = time.Minute
-		stuck       = time.Hour
+		stuck       = time.Hour                         // a query time that outlasts the test
 		confirmed   = checkInterval + lockQueryInterval // time until a confirmed cycle is rolled back
-		unconfirmed = checkInterval + stallTimeout
+		unconfirmed = checkInterval + stallTimeout      // the same if the database cannot be asked
 	)
+	// Fakes of Watch.Blocks, which asks the database whether others wait for the handler's locks.
 	type blocksFunc func(context.Context, handling.Transaction, time.Duration) (bool, error)
 	yes := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return true, nil }
 	no := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return false, nil }
@@ -78,7 +79,7 @@ func TestRollbacksAndWarnings(t *testing.T) {
 		size       int
 		clients    []clients
 		blocks     blocksFunc
-		repeats    int
+		repeats    int           // earlier rollbacks of the handler
 		afterCycle bool          // another cycle has just been broken
 		lasts      time.Duration // time until the rollback; fullRun if there is none
 		warns      bool

@@ -17,7 +17,8 @@ import (
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-// An error text is escaped only if the database refuses it, and holds up neither other messages nor the heartbeat.
+// A handler's error text is escaped only if the database refuses its characters. Such a text blocks neither other
+// messages nor the heartbeat.
 func TestErrorOutsideEncoding(t *testing.T) {
 	for _, c := range []struct{ name, client, encoding, text, want string }{
 		{"UTF8", "pq", "UTF8", "12 €", "12 €"},

@@ -21,8 +21,8 @@ import (
 
 const ordersTopic = "/waku/2/rs/0/0"
 
-// A program can link both GORM's SQLite dialector glebarez and a node, if it replaces the driver module as in
-// go-sqlite/.
+// A program can link both GORM's SQLite dialector glebarez and a node, if it replaces the module
+// glebarez/go-sqlite, as the go.mod in this directory does.
 func TestGlebarezWithNode(t *testing.T) {
 	billingORM, inbox := openGlebarez(t)
 	check(t, billingORM.Exec("CREATE TABLE invoices (item TEXT UNIQUE)").Error)

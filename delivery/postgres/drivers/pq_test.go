@@ -94,7 +94,7 @@ func TestStandby(t *testing.T) {
 		defer pool.Close()
 		first, err := pool.Conn(t.Context())
 		check(t, err)
-		check(t, errors.Join(pool.PingContext(t.Context()), first.Close())) // two are idle
+		check(t, errors.Join(pool.PingContext(t.Context()), first.Close())) // leaves two idle connections
 		_, err = postgres.NewSQL(pool).Queue(t.Context(), "test", false)
 		if open := pool.Stats().OpenConnections; err == nil || open > 0 {
 			t.Errorf("%s: got error %v, and %d connections are open", driver, err, open)
@@ -102,7 +102,7 @@ func TestStandby(t *testing.T) {
 	}
 }
 
-// A handler that ignores its context loses its lock and the pool's only connection.
+// When its context ends, even a handler that ignores this loses its lock and the pool's only connection.
 func TestPqHandlerIgnoresContext(t *testing.T) {
 	const lock = "SELECT pg_advisory_xact_lock(1)"
 	for _, last := range []string{"SELECT", "SELECT pg_sleep(600)"} {
@@ -140,14 +140,14 @@ func TestPqLockCycle(t *testing.T) {
 	check(t, err)
 	check(t, d.Migrate(ctx))
 	wrote := make(chan error, 1)
-	d.Handle("orders", func(handler context.Context, tx *sql.Tx, _ delivery.Message) error {
+	d.Handle("orders", func(handlerCtx context.Context, tx *sql.Tx, _ delivery.Message) error {
 		if d.Stats().Repeated > 0 {
 			return nil
 		}
-		if err := exec(handler, tx, lock); err != nil {
+		if err := exec(handlerCtx, tx, lock); err != nil {
 			return err
 		}
-		writer, err := db.Conn(handler)
+		writer, err := db.Conn(handlerCtx)
 		if err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func TestPqLockCycle(t *testing.T) {
 			_, err := writer.ExecContext(ctx, lock)
 			wrote <- errors.Join(err, writer.Close())
 		}()
-		return db.PingContext(handler)
+		return db.PingContext(handlerCtx)
 	})
 	_, err = d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order"})
 	check(t, err)
@@ -204,7 +204,8 @@ func TestPqAcceptAfterSessionsEnded(t *testing.T) {
 	}
 }
 
-// A transaction that loses its connection after it has begun is not repeated, because write may have other effects.
+// A transaction that loses its connection after it has begun is not repeated, because its callback may have had
+// effects outside the database.
 func TestPqSessionEndsInTransaction(t *testing.T) {
 	db := connect(t, postgrestest.Database(t), 2)
 	fillPool(t, db, 2)

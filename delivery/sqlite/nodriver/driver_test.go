@@ -37,7 +37,7 @@ func (p plainConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	return struct{ driver.Conn }{conn}, err
 }
 
-// A driver without hooks lets a handler commit. The message is then completed, so its effect is not repeated.
+// Without commit hooks, a handler can commit. The message is then completed, so its effect is not repeated.
 func TestEarlyCommitWithoutHook(t *testing.T) {
 	ctx := t.Context()
 	must := func(err error) {
