@@ -84,7 +84,7 @@ func (s *shop) hiddenCycle() service {
 	})
 }
 
-func TestLockCycleWithDeadlines(t *testing.T) {
+func TestLockCycleWhileWritersTimeOut(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T, string, int) *shop{"pgx": shopOnPgx, "sql": shopOnSQL, "pool below": shopOnStacked} {
@@ -116,7 +116,7 @@ func (o opaqueConnector) Connect(ctx context.Context) (driver.Conn, error) {
 }
 
 // If the server cannot be asked about locks, the cycle of hiddenCycle is only logged.
-func TestLockCycleWithDeadlinesWarns(t *testing.T) {
+func TestUnconfirmedHiddenCycleIsLogged(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	config, err := pgx.ParseConfig(postgrestest.Database(t))
@@ -132,7 +132,7 @@ func TestLockCycleWithDeadlinesWarns(t *testing.T) {
 }
 
 // Handlers leave a connection free in a pool whose size database/sql does not know, however many Deliveries share it.
-func TestHandlersOnPoolBelow(t *testing.T) {
+func TestHandlersOnUnderlyingPool(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	const messages = 30

@@ -72,7 +72,7 @@ func failsToSerialize[Tx any](t *testing.T, c client[Tx], url string) {
 	a.complete(id)
 }
 
-func TestOwnStatementsNeverGiveWay(t *testing.T) { onBoth(t, acceptWaits, acceptWaits) }
+func TestConcurrentAcceptAtSerializable(t *testing.T) { onBoth(t, acceptWaits, acceptWaits) }
 
 // Accept waits for a transaction that stores the same message, and then sees its receipt.
 func acceptWaits[Tx any](t *testing.T, c client[Tx], url string) {
@@ -102,7 +102,7 @@ const awaitWaiter = `DO $$ BEGIN
 	END LOOP;
 END $$`
 
-func TestEnqueueAtAnyLevel(t *testing.T) { onBoth(t, enqueueAtAnyLevel, enqueueAtAnyLevel) }
+func TestEnqueueAtAnyIsolationLevel(t *testing.T) { onBoth(t, enqueueAtAnyLevel, enqueueAtAnyLevel) }
 
 // Enqueueing different messages adds no conflict between the application's transactions.
 func enqueueAtAnyLevel[Tx any](t *testing.T, c client[Tx], url string) {

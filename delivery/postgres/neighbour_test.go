@@ -151,7 +151,7 @@ func TestDocumentedGrants(t *testing.T) {
 
 func TestHandlersReadThroughPool(t *testing.T) { onBoth(t, readThroughPool, readThroughPool) }
 
-func TestHandlersReadThroughPoolBelow(t *testing.T) {
+func TestHandlersReadThroughUnderlyingPool(t *testing.T) {
 	t.Parallel()
 	c := viaSQL
 	c.connect = func(t *testing.T, config *pgxpool.Config, o postgres.Options) (database[*sql.Tx], func(func(*sql.Tx) error) error) {

@@ -36,7 +36,7 @@ func pathOfTransaction[Tx any](t *testing.T, c client[Tx], url string) {
 	a.require(unpinnedSQL, "[delivery_pin]")
 }
 
-func TestTablesAreFound(t *testing.T) { onBoth(t, tablesAreFound, tablesAreFound) }
+func TestTablesAreFoundInSearchPath(t *testing.T) { onBoth(t, tablesAreFound, tablesAreFound) }
 
 func tablesAreFound[Tx any](t *testing.T, c client[Tx], url string) {
 	operator := c.open(t, url, postgres.Options{}, nil)

@@ -69,7 +69,7 @@ func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 }
 
 // A statement is cancelled even if the handler never reads its rows, and so never sees the connection fail.
-func TestHandlerKeepsRows(t *testing.T) {
+func TestCancelWithUnreadRows(t *testing.T) {
 	t.Parallel()
 	a := viaPgx.start(t, postgrestest.Database(t))
 	id := a.lease(1)

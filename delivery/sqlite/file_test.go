@@ -118,7 +118,7 @@ func TestTwoProcesses(t *testing.T) {
 }
 
 // The application can write even while other goroutines run Transact back to back.
-func TestBusyApplication(t *testing.T) {
+func TestApplicationWritesBetweenTransactions(t *testing.T) {
 	t.Parallel()
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	d, q := queue(t, db)
@@ -183,7 +183,7 @@ func init() {
 
 // If a handler's context ends while its statement writes, SQLite rolls back the whole transaction, including the writes
 // of other handlers. Later statements in it must fail.
-func TestLostTransaction(t *testing.T) {
+func TestInterruptedWriteEndsTransaction(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	d, q := queue(t, db)
 	all := messages("", 2)

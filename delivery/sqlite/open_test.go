@@ -15,7 +15,7 @@ func TestDataSourceHasNoHost(t *testing.T) {
 	}
 }
 
-func TestOpenFlushesTheDrive(t *testing.T) {
+func TestOpenSetsFullFsync(t *testing.T) {
 	db, err := Open(filepath.Join(t.TempDir(), "app.db"))
 	if err != nil {
 		t.Fatal(err)

@@ -168,7 +168,7 @@ func (exhaustedDriver) Connect(ctx context.Context) (driver.Conn, error) {
 	return nil, ctx.Err()
 }
 
-func TestLockCycleThroughPoolBelow(t *testing.T) {
+func TestLockCycleThroughUnderlyingPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := sql.OpenDB(exhaustedDriver{})
 		defer db.Close()

@@ -84,7 +84,7 @@ func TestPqSerializationFailure(t *testing.T) {
 }
 
 // Connections to a standby are dropped, so that the next ones can reach the new primary.
-func TestStandby(t *testing.T) {
+func TestStandbyConnectionsAreDropped(t *testing.T) {
 	server := postgrestest.Start(t)
 	check(t, postgres.NewSQL(connect(t, server.URL(), 1)).Migrate(t.Context()))
 	check(t, server.Demote(t.Context()))
