@@ -74,7 +74,8 @@ func failsToSerialize[Tx any](t *testing.T, c client[Tx], url string) {
 
 func TestConcurrentAcceptAtSerializable(t *testing.T) { onBoth(t, acceptWaits, acceptWaits) }
 
-// Accept waits for a transaction that stores the same message, and then sees its receipt.
+// Accept waits for a transaction that stores the same message, and then sees its receipt. It must not fail
+// with ErrGaveWay, even if the application's isolation level is serializable.
 func acceptWaits[Tx any](t *testing.T, c client[Tx], url string) {
 	a, ctx := c.start(t, url+serializable), waitContext(t)
 	var receipts []delivery.Receipt

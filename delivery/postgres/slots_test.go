@@ -99,8 +99,8 @@ func TestSlotsAreCountedAgain(t *testing.T) {
 	})
 }
 
-// A sql.DB that keeps idle connections has no underlying pool. If it is unbounded, no connections are opened to count
-// them.
+// A sql.DB that keeps idle connections is assumed to have no underlying pool. If it is unbounded, no connections are
+// opened to count them.
 func TestUnboundedPoolIsNotCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opened := make(underlyingPool, 100)

@@ -29,6 +29,7 @@ func openWith(t *testing.T, file, settings string) *sql.DB {
 	return db
 }
 
+// Settings are unsafe if SQLite can lose a commit with them.
 func TestMigrateRefusesUnsafeSettings(t *testing.T) {
 	for _, c := range []struct{ settings, refusal string }{
 		{"_journal_mode=WAL&_synchronous=FULL", ""},

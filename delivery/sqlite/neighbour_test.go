@@ -88,7 +88,7 @@ func TestApplicationWritesBetweenHandlers(t *testing.T) {
 }
 
 // A process on schema version 3 treats a message as a duplicate if its hash has a receipt whose id is not 0. So for a
-// message with an Entry.ChosenKey, that id must be 0.
+// message with an Entry.ChosenKey, the receipt of Entry.Exact must have the id 0.
 func TestChosenKeyIsNoDuplicateForOldRelease(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	d, q := queue(t, db)

@@ -138,7 +138,8 @@ func TestPagesOmitInvalidMessages(t *testing.T) {
 	f := start(t, stored, Options{})
 	for limit := range uint64(4) {
 		for direction := range uint64(2) {
-			// Page as js-waku does: use each page's last message as the cursor, until a page is empty.
+			// Page as js-waku does: the cursor is each page's last message in the paging direction, until a page
+			// is empty.
 			first := backward.Varint(2, 1).Varint(52, direction).Varint(53, limit)
 			var all []int
 			for got, _ := f.page(t, first); len(got) > 0; got, _ = f.page(t,
