@@ -46,6 +46,7 @@ func TestQueryPlansUseIndexes(t *testing.T) {
 		"sizes":          {archive.Selection{Sizes: true, Limit: 512}, "Index Only Scan using messages_pkey"},
 		"newest first":   {archive.Selection{Before: key, Descending: true, Data: true, Limit: 20}, "Index Scan Backward using messages_pkey"},
 		"content topics": {archive.Selection{ContentTopics: []string{"/archivetest/1/numbered/proto"}, After: key, Data: true, Limit: 20}, "Index Scan using messages_by_topics"},
+		"topics":         {archive.Selection{After: key, WithTopic: true, Limit: 512}, "Index Cond: (ROW("},
 		"one hash":       {archive.Selection{Hashes: make([]message.Hash, 1), Data: true, Limit: 1}, "Index Scan using messages_hash"},
 		"hashes":         {archive.Selection{Hashes: make([]message.Hash, 50), Data: true, Limit: 50}, "messages_hash"},
 	} {
@@ -58,6 +59,14 @@ func TestQueryPlansUseIndexes(t *testing.T) {
 	}
 	if text := plan(t, d, sizeSQL); strings.Contains(text, "messages ") || strings.Contains(text, "messages_pkey") {
 		t.Errorf("size reads the messages\n%s", text)
+	}
+}
+
+// Without the topic, a start with store sync would scan the rows once for each topic.
+func TestTopicWithoutMessage(t *testing.T) {
+	rows, err := openFilled(t, 1).Select(t.Context(), archive.Selection{WithTopic: true, Limit: 1})
+	if err != nil || len(rows) != 1 || rows[0].Topic != archivetest.Topic || rows[0].Message != nil {
+		t.Errorf("got %+v, %v, want one row with its topic and no message", rows, err)
 	}
 }
 
