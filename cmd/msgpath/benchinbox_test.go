@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// A run that proves nothing is printed, with the reason on stderr and exit code 3.
+// An inbox benchmark in which no scenario ran is still printed, with the reason on stderr and exit code 3.
 func TestInboxProvesNothing(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	out := &output{stdout: &stdout, stderr: &stderr}
@@ -22,7 +22,7 @@ func TestInboxProvesNothing(t *testing.T) {
 	}
 }
 
-// Variables of PostgreSQL's clients are for servers that the user names.
+// Variables such as PGPORT apply to a server that the user names by URL, but not to the benchmark's temporary one.
 func TestForgetEnvironment(t *testing.T) {
 	for database, want := range map[string]string{"postgres://localhost/x": "5433", "postgres:private": ""} {
 		t.Setenv("PGPORT", "5433")

@@ -29,7 +29,7 @@ func TestCrashlabServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, err := io.ReadAll(response.Body)
-	if closed := response.Body.Close(); err != nil || closed != nil || !strings.Contains(string(page), "<h1>") {
+	if closeErr := response.Body.Close(); err != nil || closeErr != nil || !strings.Contains(string(page), "<h1>") {
 		t.Errorf("%s: %d bytes, %v", url, len(page), err)
 	}
 	cancel()

@@ -28,7 +28,7 @@ func TestDelivery(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		bill(t, sqlite.New(db))
+		fillBillingInbox(t, sqlite.New(db))
 		if err := db.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +40,7 @@ func TestDelivery(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		bill(t, postgres.New(pool))
+		fillBillingInbox(t, postgres.New(pool))
 		pool.Close()
 		runDeliveryScript(t, url, "DATABASE") // the URL has a password
 	})
@@ -60,9 +60,9 @@ func runDeliveryScript(t *testing.T, database, shown string) {
 	})
 }
 
-// bill has a consumer accept seven messages: 1 is completed and its payload deleted, 2 is completed, 3,
-// 4 and 6 are dead, and 5 and 7 have failed once.
-func bill[Tx any](t *testing.T, db delivery.Database[Tx]) {
+// fillBillingInbox has the consumer "billing" accept seven messages. Message 1 is completed and its payload deleted; 2
+// is completed; 3, 4 and 6 are dead; 5 and 7 have failed once.
+func fillBillingInbox[Tx any](t *testing.T, db delivery.Database[Tx]) {
 	ctx := t.Context()
 	check := func(err error) {
 		t.Helper()
@@ -87,7 +87,7 @@ func bill[Tx any](t *testing.T, db delivery.Database[Tx]) {
 	} {
 		order := delivery.Message{Topic: "orders", ContentTopic: "/shop/1/order/json", Payload: fmt.Appendf(nil, `{"number": %d}`, i+1)}
 		if i == 3 {
-			order.Payload = bytes.Repeat([]byte{0xff, 0}, 512) // twice what is shown
+			order.Payload = bytes.Repeat([]byte{0xff, 0}, 512) // twice as much as the command prints
 		}
 		_, err := d.Accept(ctx, order)
 		check(err)
@@ -99,7 +99,7 @@ func bill[Tx any](t *testing.T, db delivery.Database[Tx]) {
 			outcome.ID = claimed[0].ID
 			return db.Settle(ctx, tx, 1, []delivery.Outcome{outcome})
 		}))
-		for purged := 0; i == 0 && purged == 0; { // 0 in the millisecond in which it came in
+		for purged := 0; i == 0 && purged == 0; { // Purge may return 0 in the millisecond of the Accept
 			purged, err = db.Purge(ctx, queue.ID, 0, 1)
 			check(err)
 		}

@@ -26,13 +26,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if release := os.Getenv("TEST_LAST_GO"); release != "" { // a script makes this release of Go an untested one
+	if release := os.Getenv("TEST_LAST_GO"); release != "" { // lets a script make the installed Go look untested
 		gorelease.LastTested = release
 	}
 	testscript.Main(postgrestest.Main(m), map[string]func(){"msgpath": main})
 }
 
-// TestScripts runs testdata/script, and in a build that does not count testdata/production.
+// TestScripts runs the scripts in testdata/script, or those in testdata/production in a build without counters.
 func TestScripts(t *testing.T) {
 	dir := "testdata/script"
 	if !counters.Enabled {
@@ -49,12 +49,12 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, testutil.IsolateGit()...)
-			// Scripts compare the live relay only with LOCK. One that needs certain counts reads FROZEN.
+			// Scripts compare new measurements only with $LOCK. A script that needs fixed counts reads $FROZEN.
 			env.Setenv("LOCK", filepath.Join(root, "msgpath.lock"))
 			env.Setenv("FROZEN", filepath.Join(root, "docs", "examples", "before.json"))
-			// Scripts that build need not compile the standard library.
+			// Share the build cache, so that scripts do not compile the standard library again.
 			env.Setenv("GOCACHE", strings.TrimSpace(string(cache)))
-			if gogc := os.Getenv("GOGC"); gogc != "" { // a fifth of a command's start is a garbage collection
+			if gogc := os.Getenv("GOGC"); gogc != "" { // garbage collection takes a fifth of a command's start-up
 				env.Setenv("GOGC", gogc)
 			}
 			return nil
@@ -71,7 +71,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// record FILE N records N messages of 1 to N bytes, and one that is ephemeral.
+// record implements the script command "record FILE N". It writes a corpus of N messages with payloads of 1 to N bytes,
+// and one ephemeral message.
 func record(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: record FILE N")
@@ -114,12 +115,12 @@ func TestInterruptedWritesProfiles(t *testing.T) {
 	}
 }
 
-// A panic is no exit code: it must not end in silence.
+// run must let a panic through, and not turn it into an exit code.
 func TestPanicIsNotSwallowed(t *testing.T) {
 	defer func() {
 		if recover() == nil {
 			t.Error("the panic is gone")
 		}
 	}()
-	run(t.Context(), []string{"schema"}, nil, os.Stderr) // writes to no writer
+	run(t.Context(), []string{"schema"}, nil, os.Stderr) // panics, because stdout is nil
 }

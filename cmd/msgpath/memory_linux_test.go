@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// TestDiffOfLargeFiles compares 5,000 benchmarks of 10 runs, 4.4 MB a side.
+// TestDiffOfLargeFiles limits the peak memory of diff on two files of 4.4 MB, with 5,000 benchmarks of 10 runs each.
 func TestDiffOfLargeFiles(t *testing.T) {
 	testutil.Slow(t)
 	var text bytes.Buffer

@@ -18,18 +18,17 @@ import (
 	"github.com/msgpath/msgpath/verdict/report"
 )
 
-// shown is a command in a document, its exit code, and what it prints:
+// shownCommand matches a command in a document, with its exit code and its output:
 //
 //	<!-- msgpath diff a b: 1 -->
 //	```
 //	…
 //	```
 //
-// With ", paragraphs 3 4" after the exit code, the block has only those of the output.
-var shown = regexp.MustCompile("(?s)(<!-- msgpath ([^\n]*): ([0-9]+)(?:, paragraphs ([0-9 ]+))? -->\n)```\n(.*?)```\n")
+// With ", paragraphs 3 4" after the exit code, the block shows only those paragraphs of the output.
+var shownCommand = regexp.MustCompile("(?s)(<!-- msgpath ([^\n]*): ([0-9]+)(?:, paragraphs ([0-9 ]+))? -->\n)```\n(.*?)```\n")
 
-// What the README and the manual show is what the commands print. They run at the top of the
-// repository.
+// The output in the README and the manual is what the commands print when run at the top of the repository.
 func TestReadmeShowsWhatCommandsPrint(t *testing.T) {
 	t.Chdir("../..")
 	for _, page := range []string{"README.md", "docs/gating.md", "docs/crash-safety.md"} {
@@ -42,11 +41,11 @@ func checkShown(t *testing.T, page string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !shown.Match(readme) {
+	if !shownCommand.Match(readme) {
 		t.Fatal("no command is shown")
 	}
-	fixed := shown.ReplaceAllFunc(readme, func(block []byte) []byte {
-		parts := shown.FindSubmatch(block)
+	fixed := shownCommand.ReplaceAllFunc(readme, func(block []byte) []byte {
+		parts := shownCommand.FindSubmatch(block)
 		command := string(parts[2])
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), strings.Fields(command), &stdout, &stderr)
@@ -96,10 +95,10 @@ func TestReadmeShowsARealHook(t *testing.T) {
 	}
 }
 
-// shownCSV is the README's excerpt of bench.csv. Its header selects the columns.
+// shownCSV matches the README's excerpt of bench.csv. The excerpt's header selects the columns.
 var shownCSV = regexp.MustCompile("(?s)```csv\n([^\n]*)\n.*?```")
 
-// The excerpt has the totals of the committed baseline's first macro run, on two paths.
+// The README's CSV excerpt has the totals of the committed baseline's first macro run, on two paths.
 func TestReadmeShowsBaselineCSV(t *testing.T) {
 	readme := readPage(t, "README.md")
 	block := shownCSV.FindStringSubmatch(readme)
@@ -131,7 +130,7 @@ func TestReadmeShowsBaselineCSV(t *testing.T) {
 	golden.Equal(t, "../../README.md", []byte(strings.Replace(readme, block[0], want+"```", 1)))
 }
 
-// shownMachine is the README's sentence on the machine that measured its table.
+// shownMachine matches the README's sentence about the machine on which its table was measured.
 var shownMachine = regexp.MustCompile(`runs on \d+ cores \(.*?\)\. `)
 
 func TestReadmeShowsBaselineMachine(t *testing.T) {
@@ -168,7 +167,7 @@ func baselineCSV(t *testing.T) (header []string, rows [][]string) {
 	return table[0], table[1:]
 }
 
-// The inbox reports are what the current generator makes of the committed results.
+// docs/benchmarks/inbox.md and sustained.md match what msgpath report now generates from the committed results.
 func TestReadmeInboxReportsAreCurrent(t *testing.T) {
 	t.Chdir("../../docs/benchmarks")
 	for name, files := range map[string][]string{

@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-const copiesRecipe = "### Copies of an unedited program"
+const copiesRecipeHeading = "### Copies of an unedited program"
 
-// deepCopier copies each message once in a thread whose stack has no function with a source line, and
-// once in a function of its own, 30 calls deep in a library.
+// deepCopier is a shell script that builds a C program and runs the manual's shell function "copies" on it. The program
+// copies each message twice: in a thread whose stack has no source lines, and 30 library calls below its function
+// store.
 const deepCopier = `
 cat > lib.c <<'END'
 #include <pthread.h>
@@ -31,7 +32,7 @@ copies 10 ./deep
 copies 10 ./deep fail || echo "no table of a failed program"
 `
 
-const otherLanguages = "## Other languages"
+const otherLanguagesHeading = "## Other languages"
 
 // needTools skips a test of the manual's C program if a tool is missing, or fails it in CI.
 func needTools(t *testing.T, tools ...string) {
@@ -48,23 +49,23 @@ func needTools(t *testing.T, tools ...string) {
 
 func TestGatingOtherLanguages(t *testing.T) {
 	needTools(t, "cc")
-	newReader(t).follow(section(t, "docs/gating.md", otherLanguages))
+	newPageRunner(t).follow(section(t, "docs/gating.md", otherLanguagesHeading))
 }
 
 func TestCopiesRecipe(t *testing.T) {
 	needTools(t, "cc", "valgrind", "jq")
-	r := newReader(t)
-	recipe := section(t, "docs/gating.md", copiesRecipe)
-	r.follow(section(t, "docs/gating.md", otherLanguages) + recipe)
+	r := newPageRunner(t)
+	recipe := section(t, "docs/gating.md", copiesRecipeHeading)
+	r.follow(section(t, "docs/gating.md", otherLanguagesHeading) + recipe)
 
-	// No copy is left out for want of a site.
-	function, _, _ := strings.Cut(codeBlock.FindStringSubmatch(recipe)[4], "\ncc ")
+	// A copy without a known call site is still counted, under the site "other".
+	copiesFunction, _, _ := strings.Cut(codeBlock.FindStringSubmatch(recipe)[4], "\ncc ")
 	want := `"scenario","path","node","site","copies","copied_bytes","msgs"
 "run","","program","other",10,40960,10
 "run","","program","store",10,40960,10
 no table of a failed program
 `
-	if got := r.runFor("0", function+deepCopier); got != want {
+	if got := r.runScript("0", copiesFunction+deepCopier); got != want {
 		t.Errorf("the recipe prints\n%swant\n%s", got, want)
 	}
 }

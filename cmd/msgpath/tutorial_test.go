@@ -16,40 +16,40 @@ import (
 )
 
 var (
-	// codeBlock is a fenced block: its language, when it runs, the exit code of its commands, and its text.
+	// codeBlock matches a fenced block. Its groups are the language, a mark such as "slow", the exit code and the text.
 	codeBlock = regexp.MustCompile("(?ms)^```(\\w*)(?: (\\w+))?(?: exit=(\\d))?\n(.*?)^```$")
-	// fileName ends the first line of a file, as a comment.
+	// fileName matches a block whose first line ends in a comment with a file name, such as "// go.mod".
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
 // The sections that need a C compiler have their own tests.
 func TestGatingPage(t *testing.T) {
 	page := readPage(t, "docs/gating.md")
-	for _, heading := range []string{otherLanguages, copiesRecipe} {
+	for _, heading := range []string{otherLanguagesHeading, copiesRecipeHeading} {
 		page = strings.Replace(page, section(t, "docs/gating.md", heading), "", 1)
 	}
-	newReader(t).follow(page)
+	newPageRunner(t).follow(page)
 }
 
-func TestCountersPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/counters.md")) }
+func TestCountersPage(t *testing.T) { newPageRunner(t).follow(readPage(t, "docs/counters.md")) }
 
 func TestCheckPage(t *testing.T) {
 	testutil.Slow(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the page shows the run-time aliasing check, which exists only on Linux")
 	}
-	newReader(t).follow(readPage(t, "docs/check.md"))
+	newPageRunner(t).follow(readPage(t, "docs/check.md"))
 }
 
 func TestTracePage(t *testing.T) {
 	testutil.Slow(t)
-	newReader(t).follow(readPage(t, "docs/trace.md"))
+	newPageRunner(t).follow(readPage(t, "docs/trace.md"))
 }
 
-// The README shows the check of an edit in the manual.
+// The README shows the output of msgpath check for the edit in step 2 of docs/check.md.
 func TestReadmeCheck(t *testing.T) {
 	testutil.Slow(t)
-	r := newReader(t)
+	r := newPageRunner(t)
 	edit, _, _ := strings.Cut(section(t, "docs/check.md", "### 2. Add a copy"), "```sh slow exit=1\nmsgpath check")
 	r.follow(section(t, "docs/check.md", "### 1. Set up") + edit)
 	r.follow(section(t, "README.md", "## Check your own code"))
@@ -75,19 +75,19 @@ func section(t *testing.T, name, heading string) string {
 	return text
 }
 
-// A reader does what a page says, in an empty directory next to this checkout.
-type reader struct {
+// A pageRunner follows a page's instructions in an empty directory, from which ../msgpath is this checkout.
+type pageRunner struct {
 	*testing.T
 	root, dir string
 	proxy     string // the user's GOPROXY
 }
 
-func newReader(t *testing.T) *reader {
+func newPageRunner(t *testing.T) *pageRunner {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &reader{T: t, root: root, proxy: os.Getenv("GOPROXY")}
+	r := &pageRunner{T: t, root: root, proxy: os.Getenv("GOPROXY")}
 	for _, variable := range testutil.CheckEnvironment(t, t.TempDir()) {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
@@ -96,15 +96,16 @@ func newReader(t *testing.T) *reader {
 	return r
 }
 
-func (r *reader) newDir() {
+func (r *pageRunner) newDir() {
 	r.dir = filepath.Join(r.TempDir(), "work")
 	if err := errors.Join(os.Mkdir(r.dir, 0o755), os.Symlink(r.root, filepath.Join(r.dir, "../msgpath"))); err != nil {
 		r.Fatal(err)
 	}
 }
 
-// save writes a block that names its file, and reports whether it does. A go.mod starts a new directory.
-func (r *reader) save(text string) bool {
+// save writes the code block text to the file that its first line names, and reports whether it names one. A go.mod
+// starts a new directory.
+func (r *pageRunner) save(text string) bool {
 	name := fileName.FindStringSubmatch(text)
 	if name == nil {
 		return false
@@ -119,13 +120,13 @@ func (r *reader) save(text string) bool {
 	return true
 }
 
-// follow saves the files of a text, runs its commands, and looks for each line that it shows of
-// their output. Only blocks marked "download" may use the module proxy. These and the blocks
-// marked "slow" run if MSGPATH_SLOW_TESTS is set. Commands must succeed, unless their block has a mark
-// such as exit=1.
-func (r *reader) follow(text string) {
+// follow goes through the code blocks of text. It saves files, runs sh blocks, and requires each line of any other
+// block in the output of the last sh block. Only blocks marked "download" may use the module proxy. Blocks marked
+// "download" or "slow" run only if MSGPATH_SLOW_TESTS is set. Commands must succeed, unless their block has a mark such
+// as exit=1.
+func (r *pageRunner) follow(text string) {
 	printed, skipped, ran := "", false, false
-	for _, block := range codeBlock.FindAllStringSubmatch(shown.ReplaceAllString(text, ""), -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(shownCommand.ReplaceAllString(text, ""), -1) {
 		switch language, mark, text := block[1], block[2], block[4]; {
 		case r.save(text):
 		case language == "sh":
@@ -133,7 +134,7 @@ func (r *reader) follow(text string) {
 				r.Setenv("GOPROXY", r.proxy)
 			}
 			if skipped = (mark == "download" || mark == "slow") && !testutil.SlowEnabled(); !skipped {
-				printed, ran = r.runFor(cmp.Or(block[3], "0"), text), true
+				printed, ran = r.runScript(cmp.Or(block[3], "0"), text), true
 			}
 		case !skipped:
 			for line := range strings.Lines(text) {
@@ -148,8 +149,8 @@ func (r *reader) follow(text string) {
 	}
 }
 
-// runFor returns the output of a script that must end with an exit code.
-func (r *reader) runFor(exit, text string) string {
+// runScript runs the shell script text, requires the exit code exit, and returns the output.
+func (r *pageRunner) runScript(exit, text string) string {
 	script := exec.CommandContext(r.Context(), "sh", "-e", "-c", text)
 	script.Dir = r.dir
 	out, err := script.CombinedOutput()

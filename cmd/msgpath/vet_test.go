@@ -7,42 +7,42 @@ import (
 	"time"
 )
 
-// A slowWriter holds each Write back.
-type slowWriter struct {
+// A blockingWriter closes begun when Write is called, and then blocks until resume is closed.
+type blockingWriter struct {
 	strings.Builder
-	begun chan struct{}
-	goOn  chan struct{}
+	begun  chan struct{}
+	resume chan struct{}
 }
 
-func (w *slowWriter) Write(p []byte) (int, error) {
+func (w *blockingWriter) Write(p []byte) (int, error) {
 	close(w.begun)
-	<-w.goOn
+	<-w.resume
 	return w.Builder.Write(p)
 }
 
-// TestSay: quiet waits for a line that is being written.
+// quiet, the function that cancels printAfter, waits for a write in progress.
 func TestSay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &slowWriter{begun: make(chan struct{}), goOn: make(chan struct{})}
+		w := &blockingWriter{begun: make(chan struct{}), resume: make(chan struct{})}
 		quiet := printAfter(w, "loading", time.Minute)
 		<-w.begun
-		isQuiet := make(chan struct{})
-		go func() { quiet(); close(isQuiet) }()
+		quietReturned := make(chan struct{})
+		go func() { quiet(); close(quietReturned) }()
 		synctest.Wait()
 		select {
-		case <-isQuiet:
+		case <-quietReturned:
 			t.Error("quiet returns while the line is being written")
 		default:
 		}
-		close(w.goOn)
-		<-isQuiet
+		close(w.resume)
+		<-quietReturned
 		if got := w.String(); got != "loading\n" {
 			t.Errorf("said %q", got)
 		}
 	})
 }
 
-// TestSayNothing: what ends in time leaves nothing behind.
+// printAfter prints nothing if it is cancelled before its delay has passed.
 func TestSayNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder

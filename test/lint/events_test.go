@@ -11,14 +11,14 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// deciding are the directories whose code leads from a record to a verdict.
-var deciding = []string{"verdict/", "internal/evidence/", "internal/trace/analysis/", "cmd/internal/check/", "cmd/msgpath/internal/selftest/"}
+// verdictDirs are the directories whose code turns a record into a verdict.
+var verdictDirs = []string{"verdict/", "internal/evidence/", "internal/trace/analysis/", "cmd/internal/check/", "cmd/msgpath/internal/selftest/"}
 
-// TestEventsAreNotComparedAsStrings keeps what is known about an event in the table of package event.
+// Code must not compare an event's name with a literal, so that all facts about events stay in package event's table.
 func TestEventsAreNotComparedAsStrings(t *testing.T) {
 	for name, f := range goFiles(t) {
-		isDeciding := slices.ContainsFunc(deciding, func(dir string) bool { return strings.HasPrefix(name, dir) })
-		if !isDeciding || strings.HasSuffix(name, "_test.go") {
+		inVerdictDir := slices.ContainsFunc(verdictDirs, func(dir string) bool { return strings.HasPrefix(name, dir) })
+		if !inVerdictDir || strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		for n := range ast.Preorder(f) {

@@ -12,7 +12,6 @@ import (
 	"testing"
 )
 
-// countersPath is the import path of the package that counts.
 const countersPath = module + "/counters"
 
 // countingFunctions returns the names of the functions of counters that count:
@@ -31,13 +30,12 @@ func countingFunctions(file *ast.File) []string {
 	return names
 }
 
-// A guardCheck looks for counting that does not stand, as a statement, in a
-// block under counters.Enabled.
+// A guardCheck finds uses of counting functions that are not call statements inside "if counters.Enabled".
 type guardCheck struct {
 	fset      *token.FileSet
 	counters  string   // the package's name in the file
-	functions []string // that count
-	seen      int
+	functions []string // from countingFunctions
+	seen      int      // uses of these functions, guarded or not
 	errs      []error
 }
 
@@ -55,7 +53,7 @@ func importName(file *ast.File, path string) string {
 	return ""
 }
 
-// unguarded returns where file counts outside a block, and how often it counts.
+// unguarded returns an error for each unguarded use of functions in file, and the number of all uses.
 func unguarded(fset *token.FileSet, file *ast.File, functions []string) (errs []error, seen int) {
 	c := &guardCheck{fset: fset, counters: importName(file, countersPath), functions: functions}
 	if c.counters == "" {
@@ -74,7 +72,7 @@ func (c *guardCheck) check(n ast.Node, guarded bool) {
 			return false
 		case *ast.ExprStmt:
 			call, ok := n.X.(*ast.CallExpr)
-			if !ok || !c.counts(call.Fun) || !guarded {
+			if !ok || !c.isCountingFunc(call.Fun) || !guarded {
 				return true
 			}
 			c.seen++
@@ -83,7 +81,7 @@ func (c *guardCheck) check(n ast.Node, guarded bool) {
 			}
 			return false
 		case *ast.SelectorExpr:
-			if c.counts(n) {
+			if c.isCountingFunc(n) {
 				c.seen++
 				c.errs = append(c.errs, fmt.Errorf("%s: counters.%s is not a statement in a block under counters.Enabled", c.fset.Position(n.Pos()), n.Sel.Name))
 			}
@@ -97,26 +95,26 @@ func (c *guardCheck) ifStmt(n *ast.IfStmt, guarded bool) {
 		c.check(n.Init, guarded)
 	}
 	c.check(n.Cond, guarded)
-	c.check(n.Body, guarded || c.requires(n.Cond))
+	c.check(n.Body, guarded || c.impliesEnabled(n.Cond))
 	if n.Else != nil {
 		c.check(n.Else, guarded)
 	}
 }
 
-// requires reports whether x is true only if counters.Enabled is.
-func (c *guardCheck) requires(x ast.Expr) bool {
+// impliesEnabled reports whether the condition x can be true only if counters.Enabled is.
+func (c *guardCheck) impliesEnabled(x ast.Expr) bool {
 	switch x := x.(type) {
 	case *ast.ParenExpr:
-		return c.requires(x.X)
+		return c.impliesEnabled(x.X)
 	case *ast.BinaryExpr:
-		return x.Op == token.LAND && (c.requires(x.X) || c.requires(x.Y))
+		return x.Op == token.LAND && (c.impliesEnabled(x.X) || c.impliesEnabled(x.Y))
 	case *ast.SelectorExpr:
 		return c.isCounters(x) && x.Sel.Name == "Enabled"
 	}
 	return false
 }
 
-func (c *guardCheck) counts(x ast.Expr) bool {
+func (c *guardCheck) isCountingFunc(x ast.Expr) bool {
 	s, ok := x.(*ast.SelectorExpr)
 	return ok && c.isCounters(s) && slices.Contains(c.functions, s.Sel.Name)
 }
@@ -126,7 +124,7 @@ func (c *guardCheck) isCounters(x *ast.SelectorExpr) bool {
 	return ok && id.Name == c.counters
 }
 
-// TestGuards: outside tests, whatever counts stands under counters.Enabled.
+// Outside tests, each call that counts is guarded by counters.Enabled.
 func TestGuards(t *testing.T) {
 	fset := token.NewFileSet()
 	off, err := parser.ParseFile(fset, filepath.Join(root, "counters/off.go"), nil, 0)

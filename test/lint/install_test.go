@@ -33,7 +33,7 @@ func TestNoReplace(t *testing.T) {
 
 func TestCommandsDoNotLinkTesting(t *testing.T) {
 	for _, tags := range []string{"", "msgpathcounters"} {
-		for _, p := range list(t, root, tags, "-deps", "./cmd/...") {
+		for _, p := range goList(t, root, tags, "-deps", "./cmd/...") {
 			if slices.Contains(p.Imports, "testing") {
 				t.Errorf("tags %q: a command links package testing through %s", tags, p.ImportPath)
 			}

@@ -20,9 +20,8 @@ var (
 	link     = regexp.MustCompile(`\]\(<?([^)>\s]+)[^)]*\)|^ {0,3}\[[^\]^]+\]:\s+<?([^>\s]+)`)
 )
 
-// deadLinks returns what is wrong with the relative links in text, which stands
-// in the file name: each must lead to one of the tracked files, or a directory
-// with one.
+// deadLinks returns an error for each relative link in text that leads neither to a tracked file nor to a directory
+// with one. name is the file that contains text.
 func deadLinks(name, text string, tracked []string) (errs []error) {
 	fenced := false
 	for i, line := range strings.Split(text, "\n") {
@@ -56,10 +55,10 @@ func checkLink(name, target string, tracked []string) error {
 	return nil
 }
 
-// TestLinks looks at all texts but those that are test data.
+// TestLinks checks the links of all Markdown files. In testdata it checks only README.md.
 func TestLinks(t *testing.T) {
 	files := tracked(t)
-	looked := 0
+	numChecked := 0
 	for _, name := range files {
 		if !isMarkdown(name) || strings.Contains(name, "testdata/") && path.Base(name) != "README.md" {
 			continue
@@ -68,12 +67,12 @@ func TestLinks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		looked++
+		numChecked++
 		for _, err := range deadLinks(name, string(data), files) {
 			t.Error(err)
 		}
 	}
-	if looked == 0 {
+	if numChecked == 0 {
 		t.Error("no text was looked at")
 	}
 }

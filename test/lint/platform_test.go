@@ -24,7 +24,7 @@ func TestTypesOnOtherSystems(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := token.NewFileSet()
-	var parsed sync.Map // by name, for the following builds
+	var parsed sync.Map // *ast.File by file name, shared by all builds
 	parse := func(_ *token.FileSet, name string, text []byte) (*ast.File, error) {
 		if file, ok := parsed.Load(name); ok {
 			return file.(*ast.File), nil
@@ -67,7 +67,7 @@ func TestTypesOnOtherSystems(t *testing.T) {
 			t.Fatalf("%+v: loaded %d packages: %v", b, len(loaded), err)
 		}
 		for _, p := range loaded {
-			if strings.HasSuffix(p.ID, ".test") { // the generated main package, which has lost its bodies
+			if strings.HasSuffix(p.ID, ".test") { // the generated test main, which went through dropBodies
 				continue
 			}
 			for _, err := range p.Errors {
@@ -77,7 +77,8 @@ func TestTypesOnOtherSystems(t *testing.T) {
 	}
 }
 
-// dropBodies leaves what the importers of a file need. Its own errors, such as unused imports, then mean nothing.
+// dropBodies removes the function bodies of file, which its importers do not need. Errors in file itself, such as
+// unused imports, must then be ignored.
 func dropBodies(file *ast.File) {
 	for _, declaration := range file.Decls {
 		if function, ok := declaration.(*ast.FuncDecl); ok {

@@ -39,7 +39,7 @@ func TestRaceCoversWhatNodeImports(t *testing.T) {
 	}
 }
 
-// Other flags would compile every dependency again.
+// "make check" must use the same flags as "make race", or it would compile every dependency again.
 func TestCheckHasThePassOfMakeRace(t *testing.T) {
 	t.Parallel()
 	s := stub(t, "go", "")

@@ -22,7 +22,7 @@ const buildsMsgpath = `[[ $1 == build ]] || exit 0
 	mkdir -p bin; printf '#!/bin/sh\necho "$VERSION"\n' >bin/msgpath; chmod +x bin/msgpath`
 
 // stubWithWorktree returns a stubbed clone. Its linked worktree w has a commit of its own, and a bin/msgpath.
-func stubWithWorktree(t *testing.T) stubbed {
+func stubWithWorktree(t *testing.T) stubbedCheckout {
 	t.Helper()
 	testutil.NeedGit(t)
 	s := stub(t, "go", buildsMsgpath)
@@ -68,13 +68,14 @@ func TestWorktreeNamesItsOwnCommit(t *testing.T) {
 	}
 }
 
-// In a linked worktree, git exports these variables to hooks.
+// In a linked worktree, git exports GIT_DIR and GIT_INDEX_FILE to hooks. .ci/documents must still commit to its scratch
+// repository, and leave the user's unchanged.
 func TestDocumentsUnderAHookLeavesTheRepository(t *testing.T) {
 	t.Parallel()
 	s := stubWithWorktree(t)
 	const state = "go version; git -C w rev-parse HEAD; git -C w status --porcelain; cat .git/config"
 	before, _, _ := s.run(t, state, gitEnvironment...)
-	// The script fails after its draft, because the stub writes no result.
+	// .ci/documents fails after it has committed its draft, because the stub writes no result.
 	const hook = `cd w; export GIT_DIR=$DIR/.git/worktrees/w; export GIT_INDEX_FILE=$GIT_DIR/index
 		VERSION='msgpath, commit abc' .ci/documents baseline`
 	out, _, _ := s.run(t, hook, gitEnvironment...)

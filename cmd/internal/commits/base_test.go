@@ -10,7 +10,7 @@ import (
 )
 
 func TestMergeBase(t *testing.T) {
-	top := filepath.Dir(repository(t, "one", "two", "three"))
+	top := filepath.Dir(newRepository(t, "one", "two", "three"))
 	git(t, top, "branch", "-M", "work")
 	for _, step := range []struct{ name, commands, want string }{
 		{"the only branch, as CI fetches it", "", "no default branch"},
@@ -43,17 +43,17 @@ func TestMergeBase(t *testing.T) {
 	}
 }
 
-// A submodule has its commit of that time, even if it has since been removed. Sparseness and hooks
-// belong to the user's own checkout.
+// Checkout writes a submodule as the commit recorded it, even if it has since been removed. It ignores the sparse
+// checkout and the hooks of the user's working tree.
 func TestCheckout(t *testing.T) {
-	inner, top := filepath.Dir(repository(t, "old", "new")), filepath.Dir(repository(t, "one"))
+	inner, top := filepath.Dir(newRepository(t, "old", "new")), filepath.Dir(newRepository(t, "one"))
 	git(t, top, "-c", "protocol.file.allow=always", "submodule", "-q", "add", inner, "third party")
 	git(t, filepath.Join(top, "third party"), "checkout", "-q", "old")
 	git(t, top, "commit", "-qam", "add")
 	git(t, top, "rm", "-q", "third party")
 	git(t, top, "sparse-checkout", "set", "elsewhere")
 	hook, tree := filepath.Join(top, ".git/hooks/post-index-change"), t.TempDir()
-	write(t, hook, "#!/bin/sh\nrm \"$0\"\n")
+	write(t, hook, "#!/bin/sh\nrm \"$0\"\n") // the hook deletes itself if it runs
 	if err := os.Chmod(hook, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestCheckout(t *testing.T) {
 }
 
 func TestOlderMergeBase(t *testing.T) {
-	dir := repository(t, "one", "two")
+	dir := newRepository(t, "one", "two")
 	git(t, dir, "checkout", "--quiet", "-b", "branch", "one")
 	git(t, dir, "commit", "--quiet", "--allow-empty", "-m", "work")
 	for base, want := range map[string]string{"one": "", "HEAD": "", "two": git(t, dir, "rev-parse", "one")} {

@@ -1,7 +1,6 @@
 //go:build !msgpathcounters
 
-// No tag of the tests changes what is built and run here: one build of them is
-// enough.
+// The tag msgpathcounters does not affect these tests, so they run only in the build without it.
 
 package commits
 
@@ -35,9 +34,9 @@ import "os"
 func main() { os.Stdout.WriteString("VERSION") }
 `
 
-// repository has one commit for each version, tagged with its name, in a module
-// that is not at the top.
-func repository(t *testing.T, versions ...string) string {
+// newRepository makes one commit for each version, tagged with that version. It returns the directory of the Go module,
+// one level below the top of the repository.
+func newRepository(t *testing.T, versions ...string) string {
 	t.Helper()
 	top := t.TempDir()
 	dir := filepath.Join(top, "module")
@@ -74,14 +73,14 @@ func write(t *testing.T, name, text string) {
 	}
 }
 
-func build(t *testing.T, dir, commit string) Build {
+func newBuild(t *testing.T, dir, commit string) Build {
 	tmp := t.TempDir()
 	return Build{Dir: dir, Commit: commit, Package: "./cmd/m", Tree: filepath.Join(tmp, "tree"), Program: filepath.Join(tmp, "m")}
 }
 
 // Commits are built in one tree, one after another, and the repository does not change.
 func TestBuild(t *testing.T) {
-	dir := repository(t, "one", "two")
+	dir := newRepository(t, "one", "two")
 	write(t, filepath.Join(dir, "cmd", "m", "broken.go"), "package main\n\nvar _ = undeclared\n")
 	git(t, dir, "add", "-A")
 	git(t, dir, "commit", "--quiet", "-m", "broken")
@@ -89,7 +88,7 @@ func TestBuild(t *testing.T) {
 	state := func() string {
 		return git(t, dir, "status", "--porcelain", "--ignored") + git(t, dir, "worktree", "list") + git(t, dir, "rev-parse", "HEAD")
 	}
-	before, b := state(), build(t, dir, "HEAD")
+	before, b := state(), newBuild(t, dir, "HEAD")
 	if err := b.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "undeclared") {
 		t.Errorf("got %v, want the compiler's error", err)
 	}
@@ -107,7 +106,7 @@ func TestBuild(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
-	dir := repository(t, "one", "two")
+	dir := newRepository(t, "one", "two")
 	if hash, err := Resolve(t.Context(), dir, "one"); hash != git(t, dir, "rev-parse", "HEAD~") {
 		t.Errorf("got %q, %v", hash, err)
 	}
@@ -118,7 +117,7 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-// wantNoWorktrees: the repository in dir has one worktree, which is its own.
+// wantNoWorktrees fails the test if the repository in dir has a linked worktree.
 func wantNoWorktrees(t *testing.T, dir string) {
 	t.Helper()
 	if list := git(t, dir, "worktree", "list"); strings.Contains(list, "\n") {
@@ -126,10 +125,10 @@ func wantNoWorktrees(t *testing.T, dir string) {
 	}
 }
 
-// A breakpoint is a script that reports to be reached and waits.
+// A breakpoint is a shell script that writes to the pipe reached, and then waits for a line from the pipe resume.
 type breakpoint struct {
-	script      string
-	reached, on *os.File // named pipes
+	script          string
+	reached, resume *os.File // named pipes
 }
 
 func newBreakpoint(t *testing.T, then string) breakpoint {
@@ -140,27 +139,27 @@ func newBreakpoint(t *testing.T, then string) breakpoint {
 		if err := syscall.Mkfifo(name, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		f, err := os.OpenFile(name, os.O_RDWR, 0) // to open one end alone would block
+		f, err := os.OpenFile(name, os.O_RDWR, 0) // opening only one end would block
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = f.Close() })
 		return f
 	}
-	b := breakpoint{reached: pipe("reached"), on: pipe("on")}
-	b.script = fmt.Sprintf("#!/bin/sh\necho > %s\nread line < %s\n%s\n", b.reached.Name(), b.on.Name(), then)
+	b := breakpoint{reached: pipe("reached"), resume: pipe("on")}
+	b.script = fmt.Sprintf("#!/bin/sh\necho > %s\nread line < %s\n%s\n", b.reached.Name(), b.resume.Name(), then)
 	return b
 }
 
-// passed calls do when the script is reached for the first time, lets it go on
-// each time, and reports what it could not do.
-func (b breakpoint) passed(do func()) <-chan error {
+// whenReached calls do when the script first runs, and then lets that run and later ones continue. The channel receives
+// the errors of the pipes, or nil.
+func (b breakpoint) whenReached(do func()) <-chan error {
 	done := make(chan error, 1)
 	go func() {
 		_, err := b.reached.Read(make([]byte, 1))
 		do()
-		_, written := b.on.WriteString(strings.Repeat("\n", 1000))
-		done <- errors.Join(err, written)
+		_, writeErr := b.resume.WriteString(strings.Repeat("\n", 1000))
+		done <- errors.Join(err, writeErr)
 	}()
 	return done
 }
@@ -169,7 +168,7 @@ func (b breakpoint) passed(do func()) <-chan error {
 func TestRunInterrupted(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		pause func(t *testing.T, o *Build, cancel func()) (passed <-chan error)
+		pause func(t *testing.T, o *Build, cancel func()) (resumed <-chan error)
 	}{
 		{"while git checks out", func(t *testing.T, o *Build, cancel func()) <-chan error {
 			b := newBreakpoint(t, "cat")
@@ -177,26 +176,26 @@ func TestRunInterrupted(t *testing.T) {
 			write(t, script, b.script)
 			git(t, o.Dir, "config", "filter.wait.smudge", "sh "+script)
 			write(t, filepath.Join(git(t, o.Dir, "rev-parse", "--absolute-git-dir"), "info", "attributes"), "*.go filter=wait\n")
-			return b.passed(cancel)
+			return b.whenReached(cancel)
 		}},
 		{"while go builds", func(t *testing.T, o *Build, cancel func()) <-chan error {
 			b := newBreakpoint(t, `exec "$@"`)
 			script := filepath.Join(t.TempDir(), "tool")
 			write(t, script, b.script)
 			o.Flags = []string{"-toolexec=sh " + script}
-			return b.passed(cancel)
+			return b.whenReached(cancel)
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			dir := repository(t, "good")
-			o := build(t, dir, "good")
+			dir := newRepository(t, "good")
+			o := newBuild(t, dir, "good")
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			passed := tt.pause(t, &o, cancel)
+			resumed := tt.pause(t, &o, cancel)
 			if err := o.Run(ctx); !errors.Is(err, context.Canceled) {
 				t.Fatalf("error %v, want %v", err, context.Canceled)
 			}
-			if err := <-passed; err != nil {
+			if err := <-resumed; err != nil {
 				t.Error(err)
 			}
 			wantNoWorktrees(t, dir)

@@ -26,13 +26,13 @@ renames = copies
 
 // The user's settings for git's output change no result, and the user's hooks do not run.
 func TestUserSettings(t *testing.T) {
-	top := filepath.Dir(repository(t, "one", "two"))
+	top := filepath.Dir(newRepository(t, "one", "two"))
 	git(t, top, "branch", "-m", "work")
 	git(t, top, "branch", "main", "one")
 	git(t, top, "mv", "module/go.mod", "module/moved")
 	write(t, filepath.Join(top, "größe.go"), "new")
 	base := git(t, top, "rev-parse", "one")
-	files := undone(t, top, base)
+	files := filesAfterUndo(t, top, base)
 
 	home := t.TempDir()
 	hook := filepath.Join(home, "post-index-change")
@@ -50,7 +50,7 @@ func TestUserSettings(t *testing.T) {
 	if got, _, err := w.MergeBase(t.Context()); got != base {
 		t.Errorf("merge base %q, %v; want %s", got, err, base)
 	}
-	wantFiles(t, undone(t, top, base), files)
+	wantFiles(t, filesAfterUndo(t, top, base), files)
 	if !exists(hook) {
 		t.Error("the user's hook has run")
 	}

@@ -20,8 +20,8 @@ func open(t *testing.T, top string) *WorkingTree {
 	return w
 }
 
-// undone returns the files of the working tree at top, as the overlay that undoes its change shows them.
-func undone(t *testing.T, top, commit string) map[string]string {
+// filesAfterUndo returns the contents, by name, of the files at top as seen through the overlay from Undo(commit).
+func filesAfterUndo(t *testing.T, top, commit string) map[string]string {
 	t.Helper()
 	w := open(t, top)
 	overlay, err := w.Undo(t.Context(), commit, t.TempDir())
@@ -78,10 +78,10 @@ func TestUndoKeepsIgnoredFilesAndRevertsAllOthers(t *testing.T) {
 		write(t, filepath.Join(top, name), "new")
 	}
 	git(t, top, "add", "staged")
-	wantFiles(t, undone(t, top, "HEAD~"), base)
+	wantFiles(t, filesAfterUndo(t, top, "HEAD~"), base)
 }
 
-// Git LFS is such a filter, and it fails when its server is out of reach.
+// Undo must not run a smudge filter on an unchanged file. Git LFS is such a filter, and fails without its server.
 func TestUndoFiltersNoUnchangedFile(t *testing.T) {
 	top := t.TempDir()
 	base := map[string]string{".gitattributes": "*.png filter=large\n", "logo.png": "picture", "code": "old"}
@@ -90,7 +90,7 @@ func TestUndoFiltersNoUnchangedFile(t *testing.T) {
 	git(t, top, "config", "filter.large.clean", "cat")
 	git(t, top, "config", "filter.large.smudge", "false")
 	git(t, top, "config", "filter.large.required", "true")
-	wantFiles(t, undone(t, top, "HEAD~"), base)
+	wantFiles(t, filesAfterUndo(t, top, "HEAD~"), base)
 }
 
 // The clone lacks the contents of the other directories, and its remote is gone.
@@ -107,7 +107,7 @@ func TestUndoOfSparsePartialClone(t *testing.T) {
 		t.Fatal("the clone is not partial")
 	}
 	write(t, filepath.Join(top, "service/code"), "new")
-	wantFiles(t, undone(t, top, "HEAD~"), map[string]string{"service/code": "old"})
+	wantFiles(t, filesAfterUndo(t, top, "HEAD~"), map[string]string{"service/code": "old"})
 }
 
 func TestUndoOfChangedLinks(t *testing.T) {
@@ -124,7 +124,7 @@ func TestUndoOfChangedLinks(t *testing.T) {
 	link("file", "v2/code")
 	link("current", "v2")
 	write(t, filepath.Join(top, "v1/code"), "edited")
-	wantFiles(t, undone(t, top, "HEAD"), map[string]string{"v1/code": "one", "v2/code": "two", "file": "one", "current/code": "one"})
+	wantFiles(t, filesAfterUndo(t, top, "HEAD"), map[string]string{"v1/code": "one", "v2/code": "two", "file": "one", "current/code": "one"})
 }
 
 func TestUndoKeepsWhatASubmoduleIgnores(t *testing.T) {
@@ -135,12 +135,12 @@ func TestUndoKeepsWhatASubmoduleIgnores(t *testing.T) {
 	commitFiles(t, top, map[string]string{"lib/generated": "kept"})
 	commitFiles(t, filepath.Join(top, "lib"), map[string]string{"code": "new", "added": "new"})
 	write(t, filepath.Join(top, "lib/untracked"), "new")
-	got := undone(t, top, "HEAD")
+	got := filesAfterUndo(t, top, "HEAD")
 	delete(got, ".gitmodules")
 	wantFiles(t, got, map[string]string{"lib/.gitignore": "generated\n", "lib/code": "old", "lib/generated": "kept"})
 }
 
-// Only the patterns tell whether a deleted directory was part of a sparse checkout.
+// Only the sparse-checkout patterns show whether a deleted directory was part of the checkout.
 func TestUndoRestoresWhatASparseCheckoutHasDeleted(t *testing.T) {
 	for _, patterns := range []string{
 		"--cone kept gone deep/gone",
@@ -155,7 +155,7 @@ func TestUndoRestoresWhatASparseCheckoutHasDeleted(t *testing.T) {
 			git(t, top, "rm", "-qr", "gone", "deep/gone", "other/deleted", "outside")
 			commitFiles(t, top, nil)
 			git(t, top, append([]string{"sparse-checkout", "set"}, strings.Fields(patterns)...)...)
-			wantFiles(t, undone(t, top, "HEAD~"), base)
+			wantFiles(t, filesAfterUndo(t, top, "HEAD~"), base)
 		})
 	}
 }

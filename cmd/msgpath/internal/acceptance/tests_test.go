@@ -76,7 +76,7 @@ func TestPackagesWithoutTestsFail(t *testing.T) {
 func TestOnlyChangedPackagesAreTestedAgain(t *testing.T) {
 	c := newCheckout(t)
 	t.Setenv("GOFLAGS", "")
-	marks := t.TempDir() // outside the module, so it is no input of the tests
+	marks := t.TempDir() // outside the module, so Go's test cache ignores it
 	t.Setenv("MARKS", marks)
 	for _, name := range []string{"edited", "unchanged"} {
 		c.write(t, name+"/p_test.go", testFile(`func TestMark(t *testing.T) { os.CreateTemp(os.Getenv("MARKS"), "`+name+`") }`))

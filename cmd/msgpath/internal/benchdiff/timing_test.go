@@ -14,8 +14,8 @@ import (
 
 var timed = []verdict.Series{{Scenario: "micro", Path: "zerocopy"}, {Scenario: "macro", Path: "raw"}, {Scenario: "micro", Path: "baseline"}}
 
-// TestMain makes the test binary a worker if it is called with "worker FILE". Its run takes a constant time, and is
-// invalid if it can remove FILE.
+// TestMain acts as a benchmark worker if the test binary is called with "worker FILE". Each run reports the same CPU
+// time. If FILE exists, the worker removes it and reports that run as invalid.
 func TestMain(m *testing.M) {
 	if len(os.Args) != 3 || os.Args[1] != "worker" {
 		os.Exit(m.Run())
@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// timeWorkers times two workers, of which the second has one invalid run if failOnce is set.
+// timeWorkers times two workers for count rounds. If failOnce is set, the second worker has one invalid run.
 func timeWorkers(t *testing.T, count int, failOnce bool) Results {
 	t.Helper()
 	dir := t.TempDir()

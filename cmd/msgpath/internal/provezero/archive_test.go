@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// TestReadArchiveAgreesWithObjdump also notices when a new Go changes the format.
+// This test also fails when a new Go release changes the format of object files.
 func TestReadArchiveAgreesWithObjdump(t *testing.T) {
 	t.Parallel()
 	const pkg = "github.com/msgpath/msgpath/message"
@@ -22,7 +22,8 @@ func TestReadArchiveAgreesWithObjdump(t *testing.T) {
 	if err := g.findObjdumpAndNm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// The functions of the runtime that the compiler knows have numbers instead of names.
+	// symbol matches only names with a slash: object files refer to the compiler's built-in runtime functions by
+	// number.
 	symbol := regexp.MustCompile(`R_\w+:([\w/.:*()]+/[\w/.:*()]+)`)
 	for _, arch := range Architectures() {
 		archives, err := g.compileArchives(t.Context(), build{arch: arch}, []string{pkg})

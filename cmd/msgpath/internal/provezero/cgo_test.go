@@ -12,9 +12,9 @@ import (
 
 func TestCountingWithCgo(t *testing.T) {
 	const (
-		native  = "package traffic\n\nimport \"C\"\n"
-		imports = "import \"example.org/other/counters\"\n"
-		counts  = imports + "func Count(set counters.Set) { counters.Decode(set, counters.Site{}, 1) }\n"
+		cgoHeader      = "package traffic\n\nimport \"C\"\n"
+		importCounters = "import \"example.org/other/counters\"\n"
+		countingCode   = importCounters + "func Count(set counters.Set) { counters.Decode(set, counters.Site{}, 1) }\n"
 	)
 	type files map[string]string
 	for _, tt := range []struct {
@@ -22,18 +22,18 @@ func TestCountingWithCgo(t *testing.T) {
 		files           files
 		refused         bool
 	}{
-		{"a cgo file counts", "1", "amd64", files{"traffic/native.go": native + counts}, true},
-		{"under another name", "1", "amd64", files{"traffic/native.go": native + "import c \"example.org/other/counters\"\nconst on = c.Enabled\n"}, true},
-		{"with a dot import", "1", "amd64", files{"traffic/native.go": native + "import . \"example.org/other/counters\"\nconst on = Enabled\n"}, true},
-		{"a file for cgo builds counts", "1", "amd64", files{"traffic/native.go": "//go:build cgo\n\npackage traffic\n" + counts}, true},
+		{"a cgo file counts", "1", "amd64", files{"traffic/native.go": cgoHeader + countingCode}, true},
+		{"under another name", "1", "amd64", files{"traffic/native.go": cgoHeader + "import c \"example.org/other/counters\"\nconst on = c.Enabled\n"}, true},
+		{"with a dot import", "1", "amd64", files{"traffic/native.go": cgoHeader + "import . \"example.org/other/counters\"\nconst on = Enabled\n"}, true},
+		{"a file for cgo builds counts", "1", "amd64", files{"traffic/native.go": "//go:build cgo\n\npackage traffic\n" + countingCode}, true},
 		{"only a cgo file imports what counts", "1", "amd64", files{
 			"node/link.go":     "package main\n\nimport \"C\"\nimport _ \"example.org/other/native\"\n",
-			"native/native.go": "package native\n" + counts,
+			"native/native.go": "package native\n" + countingCode,
 		}, true},
-		{"for the compared architecture", "1", "arm64", files{"traffic/native_arm64.go": native + counts}, true},
-		{"for another architecture", "1", "amd64", files{"traffic/native_arm64.go": native + counts}, false},
-		{"a cgo file holds a Set", "1", "amd64", files{"traffic/native.go": native + imports + "var Held counters.Set = counters.New()\n"}, false},
-		{"production has no cgo", "0", "amd64", files{"traffic/native.go": native + counts}, false},
+		{"for the compared architecture", "1", "arm64", files{"traffic/native_arm64.go": cgoHeader + countingCode}, true},
+		{"for another architecture", "1", "amd64", files{"traffic/native_arm64.go": cgoHeader + countingCode}, false},
+		{"a cgo file holds a Set", "1", "amd64", files{"traffic/native.go": cgoHeader + importCounters + "var Held counters.Set = counters.New()\n"}, false},
+		{"production has no cgo", "0", "amd64", files{"traffic/native.go": cgoHeader + countingCode}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("CGO_ENABLED", tt.cgo)

@@ -50,7 +50,7 @@ func TestParseObjdumpRefuses(t *testing.T) {
 func TestCompare(t *testing.T) {
 	for _, tt := range []struct {
 		name, old, new string
-		want           string // in the one difference; "" for none
+		want           string // a substring of the differences; "" if there must be none
 	}{
 		{"same", "", "", ""},
 		{"addresses and lines", "p.go:9		0x17", "p.go:99		0x99", ""},

@@ -9,9 +9,8 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// TestCrashPointsLeaveNoCode: every package that has points at which the crash lab ends the
-// process has the same machine code in production as without them. As a control, the crash lab's
-// build must differ in each.
+// A crash point is a call at which the crash lab can end the process. In production, each package must have the same
+// machine code with its crash points as without them. As a control, the crash lab's build must differ.
 func TestCrashPointsLeaveNoCode(t *testing.T) {
 	t.Parallel()
 	const module = "github.com/msgpath/msgpath/"
@@ -19,23 +18,24 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 	if err := g.findObjdumpAndNm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// Generic functions of package delivery have code where they are used, as in the example.
+	// The generic functions of package delivery are compiled where they are used, here in examples/orders.
 	pkgs := []string{module + "archive", module + "archive/segments", module + "relay", module + "examples/orders"}
 	sources, err := g.load(t.Context(), build{}, packages.NeedName|packages.NeedCompiledGoFiles|packages.NeedImports|
 		packages.NeedTypes|packages.NeedTypesSizes|packages.NeedSyntax|packages.NeedTypesInfo, append(pkgs, module+"delivery")...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	without := make(map[string][]byte)
+	strippedFiles := make(map[string][]byte)
 	for _, pkg := range sources {
 		files, _, err := strip(pkg, module+"internal/crashpoint")
 		if err != nil {
 			t.Fatal(err)
 		}
-		maps.Copy(without, files)
+		maps.Copy(strippedFiles, files)
 	}
 
-	objects, err := g.compileObjects(t.Context(), pkgs, build{overlay: without}, build{}, build{tags: "crashpoints"})
+	objects, err := g.compileObjects(t.Context(), pkgs,
+		build{overlay: strippedFiles}, build{}, build{tags: "crashpoints"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,28 +12,27 @@ import (
 	"testing"
 )
 
-// proxied is where a module proxy keeps version v0.1.0 of counters.
+// proxyDir is the directory in which a module proxy keeps the versions of the counters module.
 const (
-	proxied        = "github.com/msgpath/msgpath/counters/@v"
+	proxyDir       = "github.com/msgpath/msgpath/counters/@v"
 	proxiedVersion = "v0.1.0"
 )
 
-// proxyOf writes a module proxy that has the module in the folder from, and
-// returns its address.
-func proxyOf(t *testing.T, from string) string {
+// writeProxy writes a file-based module proxy that serves the module in moduleDir, and returns its URL.
+func writeProxy(t *testing.T, moduleDir string) string {
 	t.Helper()
 	dir := t.TempDir()
 	var archive bytes.Buffer
 	z := zip.NewWriter(&archive)
-	err := fs.WalkDir(os.DirFS(from), ".", func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(moduleDir), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") && path != "go.mod" {
 			return err
 		}
-		data, err := os.ReadFile(filepath.Join(from, path))
+		data, err := os.ReadFile(filepath.Join(moduleDir, path))
 		if err != nil {
 			return err
 		}
-		w, err := z.Create(strings.TrimSuffix(proxied, "/@v") + "@" + proxiedVersion + "/" + path)
+		w, err := z.Create(strings.TrimSuffix(proxyDir, "/@v") + "@" + proxiedVersion + "/" + path)
 		if err == nil {
 			_, err = w.Write(data)
 		}
@@ -42,7 +41,7 @@ func proxyOf(t *testing.T, from string) string {
 	if err != nil || z.Close() != nil {
 		t.Fatal(err)
 	}
-	mod, err := os.ReadFile(filepath.Join(from, "go.mod"))
+	mod, err := os.ReadFile(filepath.Join(moduleDir, "go.mod"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +49,7 @@ func proxyOf(t *testing.T, from string) string {
 		"list": []byte(proxiedVersion + "\n"), proxiedVersion + ".mod": mod, proxiedVersion + ".zip": archive.Bytes(),
 		proxiedVersion + ".info": []byte(`{"Version":"` + proxiedVersion + `"}`),
 	} {
-		writeFile(t, filepath.Join(dir, filepath.FromSlash(proxied), name), data)
+		writeFile(t, filepath.Join(dir, filepath.FromSlash(proxyDir), name), data)
 	}
 	return "file://" + filepath.ToSlash(dir)
 }
@@ -65,9 +64,9 @@ func writeFile(t *testing.T, name string, data []byte) {
 	}
 }
 
-// adopter writes a module that requires counters as a proxy has it, with the
-// node and the package of testdata in it.
-func adopter(t *testing.T) string {
+// writeAdopterModule writes a third-party module that requires counters at proxiedVersion, and returns its directory.
+// The module has copies of testdata/node and testdata/traffic.
+func writeAdopterModule(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	names := strings.NewReplacer("github.com/msgpath/msgpath/cmd/msgpath/internal/provezero/testdata", "example.org/adopter")
@@ -78,20 +77,19 @@ func adopter(t *testing.T) string {
 		}
 		writeFile(t, filepath.Join(dir, name), []byte(names.Replace(string(data))))
 	}
-	mod := "module example.org/adopter\n\ngo 1.26.0\n\nrequire " + strings.TrimSuffix(proxied, "/@v") + " " + proxiedVersion + "\n"
+	mod := "module example.org/adopter\n\ngo 1.26.0\n\nrequire " + strings.TrimSuffix(proxyDir, "/@v") + " " + proxiedVersion + "\n"
 	writeFile(t, filepath.Join(dir, "go.mod"), []byte(mod))
 	return dir
 }
 
-// TestProofOfAdopter proves a node of another module, to which counters is a
-// dependency in the module cache, where no overlay may replace a file. It has no
-// list of sites.
+// Prove works on a third-party module without a list of sites. For such a module, counters is in the module cache,
+// where an overlay may not replace a file.
 func TestProofOfAdopter(t *testing.T) {
-	t.Setenv("GOPROXY", proxyOf(t, "../../../../counters"))
+	t.Setenv("GOPROXY", writeProxy(t, "../../../../counters"))
 	t.Setenv("GONOSUMDB", "*")
 	t.Setenv("GOFLAGS", "-modcacherw")
 	t.Setenv("GOMODCACHE", t.TempDir())
-	dir := adopter(t)
+	dir := writeAdopterModule(t)
 	g := goTool{dir: dir}
 	if _, err := g.run(t.Context(), build{}, "go", "mod", "download", "all"); err != nil {
 		t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// otherModule writes a module with the counters package, the node and the
-// package of testdata, after edits of the named files.
+// otherModule writes a module with copies of counters, testdata/node and testdata/traffic, and returns its directory.
+// edits maps a file name to an old text and its replacement.
 func otherModule(t *testing.T, edits map[string][2]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -45,52 +45,51 @@ func otherModule(t *testing.T, edits map[string][2]string) string {
 	return dir
 }
 
-// TestProductionCounts: a production build in which a function of counters does
-// something, or is called outside a guard, is found out by each trace that it leaves:
-// the functions that differ, a variable, the names of sites.
+// Prove fails if, in the production build, a function of counters does something or is called outside "if
+// counters.Enabled". It names each trace: the functions that differ, a variable, the names of sites.
 func TestProductionCounts(t *testing.T) {
 	const (
 		receive = "traffic.(*receive).Receive: "
 		put     = "traffic.(*Shelf).Put: "
 	)
-	off := func(from, to string) map[string][2]string { return map[string][2]string{"counters/off.go": {from, to}} }
+	editOff := func(from, to string) map[string][2]string { return map[string][2]string{"counters/off.go": {from, to}} }
 	unguarded := func(edits map[string][2]string, call string) map[string][2]string {
 		edits["traffic/traffic.go"] = [2]string{"\tif counters.Enabled {\n\t\t" + call + "\n\t}\n", "\t" + call + "\n"}
 		return edits
 	}
 	printing := func() map[string][2]string {
-		return off("func Copy(s Set, site Site, n int) {}", `func Copy(_ Set, _ Site, n int) { if n > 1<<20 { println("copied", n) } }`)
+		return editOff("func Copy(s Set, site Site, n int) {}", `func Copy(_ Set, _ Site, n int) { if n > 1<<20 { println("copied", n) } }`)
 	}
 	const copying, decoding = "counters.Copy(m.counts, siteStore, int(m.sum))", "counters.Decode(r.counts, r.site, n)"
 	for _, tt := range []struct {
-		name  string
-		edits map[string][2]string
-		all   bool // not the code alone
-		code  int
-		want  []string
+		name      string
+		edits     map[string][2]string
+		fullProof bool // false sets Options.CodeOnly
+		code      int
+		want      []string
 	}{
 		{"as it is", nil, true, 0, nil},
 		{"body", printing(), false, 1, []string{"counters.Copy: "}},
 		{"body and call, inlined", unguarded(printing(), copying), true, 1, []string{"counters.Copy: ", put, "production: counters symbols  host   0 of"}},
-		{"a function with a result", off("func New() Set { return", "func New() Set { println(); return"), false, 1, []string{"counters.New: "}},
+		{"a function with a result", editOff("func New() Set { return", "func New() Set { println(); return"), false, 1, []string{"counters.New: "}},
 		{
-			"Decode counts", unguarded(off("func Decode(s Set, site Site, n int) {}", "func Decode(Set, Site, int) { events++ }\n\nvar events int"), decoding),
+			"Decode counts", unguarded(editOff("func Decode(s Set, site Site, n int) {}", "func Decode(Set, Site, int) { events++ }\n\nvar events int"), decoding),
 			true, 1,
 			[]string{receive, "  example.org/other/counters.events\n"},
 		},
 		{
-			"NewSite keeps the name", off("func NewSite(name string) Site { return Site{} }", "func NewSite(name string) Site { names = append(names, name); return Site{} }\n\nvar names []string"),
+			"NewSite keeps the name", editOff("func NewSite(name string) Site { return Site{} }", "func NewSite(name string) Site { names = append(names, name); return Site{} }\n\nvar names []string"),
 			true, 1,
 			[]string{"traffic.init: ", "  example.org/other/counters.names\n", "  traffic.receive\n", "  traffic.send\n", "  traffic.store\n"},
 		},
-		{"Enabled", off("const Enabled = false", "const Enabled = true"), false, 1, []string{receive, "traffic.(*Message).Send: "}},
-		{"a Set with a size", off("type Set struct{}", "type Set struct{ n int }"), false, 1, []string{"counters.Set has 8 bytes"}},
-		{"a Site with a size", off("type Site struct{}", "type Site struct{ n uint8 }"), false, 1, []string{"counters.Site has 1 bytes"}},
+		{"Enabled", editOff("const Enabled = false", "const Enabled = true"), false, 1, []string{receive, "traffic.(*Message).Send: "}},
+		{"a Set with a size", editOff("type Set struct{}", "type Set struct{ n int }"), false, 1, []string{"counters.Set has 8 bytes"}},
+		{"a Site with a size", editOff("type Site struct{}", "type Site struct{ n uint8 }"), false, 1, []string{"counters.Site has 1 bytes"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var out bytes.Buffer
-			err := Prove(t.Context(), Options{Dir: otherModule(t, tt.edits), Node: "./node", Sites: "sites.txt", CodeOnly: !tt.all, Arches: oneArch}, &out)
+			err := Prove(t.Context(), Options{Dir: otherModule(t, tt.edits), Node: "./node", Sites: "sites.txt", CodeOnly: !tt.fullProof, Arches: oneArch}, &out)
 			if code := ExitCode(err); code != tt.code {
 				t.Errorf("exit %d, want %d: %v\n%s", code, tt.code, err, &out)
 			}
@@ -103,7 +102,8 @@ func TestProductionCounts(t *testing.T) {
 	}
 }
 
-// A log message has the name of one site, and the machine code of any program may have that of the other.
+// Text that only resembles a site's name must not fail the proof. Here a log message contains "traffic.send", and "u.u"
+// is short enough to occur in any program's machine code.
 func TestTextLikeASiteIsNoSite(t *testing.T) {
 	t.Parallel()
 	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `var short = counters.NewSite("u.u")

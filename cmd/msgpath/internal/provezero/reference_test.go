@@ -15,11 +15,11 @@ import (
 
 const testCounters = "example.org/counters"
 
-// countTypes are what off.go needs of the rest of its package.
+// countTypes declares the types that counters/off.go needs from the rest of its package.
 const countTypes = "\ntype (\n\tSiteCounts struct{}\n\tSiteLines struct{}\n)\n"
 
-// stripped type-checks src against the counters package of the project and strips it,
-// as a package with this import path.
+// stripped type-checks src as the package with the given import path, and returns src after strip. src may import
+// testCounters, which is built from the real counters/off.go.
 func stripped(t *testing.T, path, src string) (string, error) {
 	t.Helper()
 	off, err := os.ReadFile("../../../../counters/off.go")
@@ -27,10 +27,10 @@ func stripped(t *testing.T, path, src string) (string, error) {
 		t.Fatal(err)
 	}
 	fset := token.NewFileSet()
-	known := imports{}
+	known := fakeImporter{}
 	text := string(off) + countTypes
-	known[testCounters] = check(t, fset, known, testCounters, text).Types
-	pkg := check(t, fset, known, path, src)
+	known[testCounters] = typeCheck(t, fset, known, testCounters, text).Types
+	pkg := typeCheck(t, fset, known, path, src)
 	files, _, err := strip(pkg, testCounters)
 	if out, ok := files[pkg.CompiledGoFiles[0]]; ok {
 		src = string(out)
@@ -38,9 +38,9 @@ func stripped(t *testing.T, path, src string) (string, error) {
 	return src, err
 }
 
-type imports map[string]*types.Package
+type fakeImporter map[string]*types.Package
 
-func (m imports) Import(path string) (*types.Package, error) {
+func (m fakeImporter) Import(path string) (*types.Package, error) {
 	if p := m[path]; p != nil {
 		return p, nil
 	}
@@ -49,7 +49,7 @@ func (m imports) Import(path string) (*types.Package, error) {
 	return p, nil
 }
 
-func check(t *testing.T, fset *token.FileSet, known imports, path, src string) *packages.Package {
+func typeCheck(t *testing.T, fset *token.FileSet, known fakeImporter, path, src string) *packages.Package {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "p.go")
 	if err := os.WriteFile(name, []byte(src), 0o600); err != nil {
@@ -134,8 +134,7 @@ func TestStripRefuses(t *testing.T) {
 	}
 }
 
-// TestStripCounters: of the counters package, functions do nothing that production
-// alone has.
+// In the counters package, strip empties the functions of the files that only the production build has.
 func TestStripCounters(t *testing.T) {
 	const body = "package p\n\nfunc f(n int) {\n\tg(n)\n}\n\nfunc g(n int) (a, b int, c []string) { return n, n, nil }\n"
 	const empty = "package p\n\nfunc f(n int) {}\n\n\n\nfunc g(n int) (a, b int, c []string) { return 0, 0, nil }\n"
@@ -153,7 +152,8 @@ func TestStripCounters(t *testing.T) {
 	}
 }
 
-// Any other spelling of a zero value can change the machine code of a caller, and fail a correct program.
+// strip must leave counters/off.go as it is. Writing a zero value in another way can change the machine code of a
+// caller, and so fail a correct program.
 func TestStripKeepsCountersThatDoNothing(t *testing.T) {
 	off, err := os.ReadFile("../../../../counters/off.go")
 	if err != nil {

@@ -17,12 +17,12 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(postgrestest.Main(m).Run()) }
 
-// The command is upgraded before the application, whose tables are those of an earlier release.
+// msgpath may be upgraded before the application, whose tables then have the schema of an earlier release.
 func TestOutdatedTables(t *testing.T) {
 	for _, c := range []struct {
-		driver  string
-		version int
-		lists   bool // whether dead letters can be read
+		driver      string
+		version     int
+		canReadDead bool
 	}{{"sqlite", 1, false}, {"sqlite", 3, true}, {"pgx", 1, false}, {"pgx", 4, true}} {
 		t.Run(fmt.Sprint(c.driver, c.version), func(t *testing.T) {
 			source, prefix, statements, since := filepath.Join(t.TempDir(), "app.db"), "sqlite:", sqlite.New(nil).SQL(), "0"
@@ -52,8 +52,9 @@ func TestOutdatedTables(t *testing.T) {
 				}
 			}
 			run("status", true, func(q *Queues, out *Output) error { return q.Show(t.Context(), out) })
-			run("dead", c.lists, func(q *Queues, out *Output) error { return q.Dead(t.Context(), out, nil) })
-			run("requeue", c.lists, func(q *Queues, out *Output) error { return q.RequeueAll(t.Context(), out, "test") })
+			run("dead", c.canReadDead, func(q *Queues, out *Output) error { return q.Dead(t.Context(), out, nil) })
+			run("requeue", c.canReadDead,
+				func(q *Queues, out *Output) error { return q.RequeueAll(t.Context(), out, "test") })
 		})
 	}
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 )
 
-// withOrder returns a database with one message in the outbox, after statements that change it.
+// withOrder creates a database with the report r and one message in its outbox, runs the SQL statements on it, and
+// returns its address for Open.
 func withOrder(t *testing.T, r delivery.Report, statements string) string {
 	t.Helper()
 	ctx, file := t.Context(), filepath.Join(t.TempDir(), "shop.db")
@@ -43,12 +44,12 @@ func withOrder(t *testing.T, r delivery.Report, statements string) string {
 }
 
 func TestShow(t *testing.T) {
-	const ( // four leases ago
+	const ( // each moves a timestamp back by four leases of one minute
 		old    = "UPDATE delivery_messages SET at = at - 240000;"
 		idle   = "UPDATE delivery_queues SET since = since - 240000;"
 		silent = "UPDATE delivery_queues SET reported_at = reported_at - 240000;"
 	)
-	alone := delivery.Trouble{Cause: delivery.CauseUnpublished, Detail: "no peers"}
+	noPeers := delivery.Trouble{Cause: delivery.CauseUnpublished, Detail: "no peers"}
 	for name, c := range map[string]struct {
 		report     delivery.Report
 		statements string
@@ -57,8 +58,8 @@ func TestShow(t *testing.T) {
 	}{
 		"young":                 {delivery.Report{}, idle + silent, 0, "No message is dead or stalled."},
 		"long queue that moves": {delivery.Report{Progressed: true}, old + idle, 0, "No message is dead or stalled."},
-		"brief trouble":         {delivery.Report{Trouble: alone}, idle, 0, "shop out: no peers"},
-		"lasting trouble":       {delivery.Report{Trouble: alone}, old + idle, 1, "shop out: 1 stalled: no peers"},
+		"brief trouble":         {delivery.Report{Trouble: noPeers}, idle, 0, "shop out: no peers"},
+		"lasting trouble":       {delivery.Report{Trouble: noPeers}, old + idle, 1, "shop out: 1 stalled: no peers"},
 		"no progress":           {delivery.Report{}, old + idle, 1, "1 stalled: the application runs"},
 		"no process":            {delivery.Report{}, old + idle + silent, 1, "1 stalled: no process has worked"},
 		"inbox vanished":        {delivery.Report{}, "UPDATE delivery_queues SET lease = 60000, reported_at = since - 240000 WHERE NOT outgoing", 1, "shop in: no process has worked"},

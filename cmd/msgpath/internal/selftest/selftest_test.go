@@ -19,42 +19,42 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// unharmed makes the unharmed runs once for all tests.
-var unharmed = sync.OnceValues(func() (*selftest, error) {
+// sharedSelftest makes the fault-free runs (selftest.clean) once for all tests.
+var sharedSelftest = sync.OnceValues(func() (*selftest, error) {
 	s := &selftest{options: Options{Dir: "../../../.."}}
 	return s, s.makeCleanRuns(context.Background())
 })
 
-func begun(t *testing.T) *selftest {
+func withCleanRuns(t *testing.T) *selftest {
 	t.Helper()
 	if !counters.Enabled {
 		t.Skip("this build does not count")
 	}
-	s, err := unharmed()
+	s, err := sharedSelftest()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// Every judge notices each harm to an outcome, one more event of each kind, and minds no
-// harmless change. All of the work and the compiled mutants take minutes: make selftest.
+// The judges (diff, lock and gate) reject each outcome mutant and one extra event of each kind, and accept the harmless
+// changes. "make selftest" also tries the other work mutants and the compiled ones, which takes minutes.
 func TestJudgesDetectMutantsAndPassHarmlessChanges(t *testing.T) {
 	testutil.Slow(t)
-	s := begun(t)
+	s := withCleanRuns(t)
 	limits, err := s.limitMutants()
 	if err != nil {
 		t.Fatal(err)
 	}
 	kinds := group{name: "work"}
 	for i, work := range s.workMutants()[:len(extraWork)*len(extraWork)] {
-		if i%len(extraWork) == i/len(extraWork) { // another event and call site each time
+		if i%len(extraWork) == i/len(extraWork) { // a different event and call site each time
 			kinds.mutants = append(kinds.mutants, work)
 		}
 	}
 	for _, tt := range []struct {
 		group
-		least int
+		minTried int
 	}{
 		{group{"outcome", s.outcomeMutants()}, 40},
 		{group{"limit", limits[:min(5, len(limits))]}, 5},
@@ -65,8 +65,8 @@ func TestJudgesDetectMutantsAndPassHarmlessChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.tried < tt.least || len(r.wrongVerdicts) > 0 {
-			t.Errorf("%s: %d tried, want at least %d; missed: %q", r.name, r.tried, tt.least, r.wrongVerdicts)
+		if r.tried < tt.minTried || len(r.wrongVerdicts) > 0 {
+			t.Errorf("%s: %d tried, want at least %d; missed: %q", r.name, r.tried, tt.minTried, r.wrongVerdicts)
 		}
 	}
 }
@@ -97,14 +97,14 @@ func TestWorkCoversEverything(t *testing.T) {
 	}
 }
 
-// A mutant that a judge does not notice is reported, and fails.
+// A mutant that a judge misses is named in the report, and fails the selftest.
 func TestMissedMutant(t *testing.T) {
-	s := begun(t)
-	blind := mutant{
+	s := withCleanRuns(t)
+	unnoticed := mutant{
 		name: "nothing is wrong", want: map[string]int{byDiff: failed, byLock: failed, byNoRise: failed}, reason: "lost",
 		run: func(context.Context) (verdict.Record, error) { return s.clean, nil },
 	}
-	tried, err := s.tryGroup(t.Context(), group{"work", []mutant{blind}}, bench.NewProgress(nil, 0))
+	tried, err := s.tryGroup(t.Context(), group{"work", []mutant{unnoticed}}, bench.NewProgress(nil, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,42 +143,41 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-// The interval is the exact one: values of Clopper and Pearson, "The use of confidence or
-// fiducial limits illustrated in the case of the binomial", Biometrika 1934, as their
-// formula gives them.
+// alarms.interval is the exact interval. The expected values come from the formula of Clopper and Pearson, "The use of
+// confidence or fiducial limits illustrated in the case of the binomial", Biometrika 1934.
 func TestInterval(t *testing.T) {
 	for _, tt := range []struct {
-		times, compared int
-		low, high       float64
+		timeAlarms, compared int
+		low, high            float64
 	}{
 		{0, 1000, 0, 1 - math.Pow(0.025, 1.0/1000)},
 		{1000, 1000, math.Pow(0.025, 1.0/1000), 1},
 		{10, 1000, 0.004806, 0.018314},
 		{1, 10, 0.002529, 0.445016},
 	} {
-		low, high := alarms{timeAlarms: tt.times, compared: tt.compared}.interval()
+		low, high := alarms{timeAlarms: tt.timeAlarms, compared: tt.compared}.interval()
 		if math.Abs(low-tt.low) > 1e-6 || math.Abs(high-tt.high) > 1e-6 {
-			t.Errorf("%d of %d: %v to %v, want %v to %v", tt.times, tt.compared, low, high, tt.low, tt.high)
+			t.Errorf("%d of %d: %v to %v, want %v to %v", tt.timeAlarms, tt.compared, low, high, tt.low, tt.high)
 		}
 	}
 }
 
 func TestFourBatchesAlwaysDecide(t *testing.T) {
-	for times := range 4*comparisonsPerBatch + 1 {
-		if a := (alarms{compared: 4 * comparisonsPerBatch, timeAlarms: times}); a.exitCode() == verdict.ExitUnexamined {
+	for n := range 4*comparisonsPerBatch + 1 {
+		if a := (alarms{compared: 4 * comparisonsPerBatch, timeAlarms: n}); a.exitCode() == verdict.ExitUnexamined {
 			t.Errorf("%+v is undecided", a)
 		}
 	}
 }
 
 func TestTwoRunsDetectNoSlowdown(t *testing.T) {
-	if s := begun(t); detectsSlowdown(s.clean, s.clean) {
+	if s := withCleanRuns(t); detectsSlowdown(s.clean, s.clean) {
 		t.Error("the control passes with too few runs for a timing verdict")
 	}
 }
 
 func TestCompareLike(t *testing.T) {
-	begun(t)
+	withCleanRuns(t)
 	o := smallOptions()
 	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", runsPerComparison
 	runs, err := bench.Run(t.Context(), o)
@@ -191,7 +190,7 @@ func TestCompareLike(t *testing.T) {
 	}
 }
 
-// The source has the lines that the mutants change.
+// The repository still has the lines that the source mutants replace.
 func TestSourceMutantsApply(t *testing.T) {
 	for _, m := range append([]sourceMutant{unsafeMutant}, sourceMutants...) {
 		if _, err := m.apply("../../../.."); err != nil {

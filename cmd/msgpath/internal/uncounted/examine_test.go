@@ -17,8 +17,7 @@ import (
 
 const testdata = "github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted/testdata/"
 
-// TestPrograms compares the findings in each folder of testdata with the
-// comments that say what to find.
+// TestPrograms compares the findings in each folder of testdata with that folder's "want" comments.
 func TestPrograms(t *testing.T) {
 	t.Parallel()
 	programs := loadPrograms(t)
@@ -27,7 +26,7 @@ func TestPrograms(t *testing.T) {
 	}
 	for name, summaries := range programs {
 		t.Run(name, func(t *testing.T) {
-			expect(t, reportOnAll(summaries), wanted(t, name))
+			expect(t, reportOnAll(summaries), wantedFindings(t, name))
 		})
 	}
 }
@@ -87,8 +86,8 @@ var (
 	wantPattern = regexp.MustCompile("`([^`]*)`")
 )
 
-// wanted returns the expressions of a folder by "file:line".
-func wanted(t *testing.T, folder string) map[string][]string {
+// wantedFindings returns the regular expressions of the "want" comments in testdata/folder, by "file:line".
+func wantedFindings(t *testing.T, folder string) map[string][]string {
 	t.Helper()
 	want := make(map[string][]string)
 	err := filepath.WalkDir(filepath.Join("testdata", folder), func(path string, d os.DirEntry, err error) error {
@@ -112,7 +111,7 @@ func wanted(t *testing.T, folder string) map[string][]string {
 	return want
 }
 
-// expect compares findings with what is wanted, and uses want up.
+// expect requires one finding in report for each pattern in want, and no others. It deletes the matches from want.
 func expect(t *testing.T, report Report, want map[string][]string) {
 	t.Helper()
 	for _, f := range report.Findings {
@@ -131,12 +130,12 @@ func expect(t *testing.T, report Report, want map[string][]string) {
 	}
 }
 
-// TestExamineEnds: a context that is over ends Examine, and is told apart.
+// Examine returns the error of a cancelled context.
 func TestExamineEnds(t *testing.T) {
 	t.Parallel()
-	over, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Examine(over, Options{Patterns: []string{"./testdata/bare"}}); !errors.Is(err, context.Canceled) {
+	if _, err := Examine(ctx, Options{Patterns: []string{"./testdata/bare"}}); !errors.Is(err, context.Canceled) {
 		t.Errorf("Examine: error %v, want %v", err, context.Canceled)
 	}
 }

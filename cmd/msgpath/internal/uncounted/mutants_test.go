@@ -1,7 +1,6 @@
 //go:build !msgpathcounters
 
-// What is read is the counting source, whatever tests are built as: one build of
-// them is enough.
+// Examine always loads source with the tag msgpathcounters, so these tests need to run in only one build.
 
 package uncounted
 
@@ -14,18 +13,18 @@ import (
 	"testing"
 )
 
-// A mutant changes one place of a file of the project, and must be found.
+// A mutant adds uncounted work to a file of the project, by replacing old with new.
 type mutant struct {
 	file, old, new string
-	want           string // how the finding begins
+	want           string // prefix of the finding; "" for an edit that only supports another mutant
 }
 
-const dataOf = "	data := m.GetData() "
+const getDataLine = "	data := m.GetData() "
 
 var mutants = []mutant{
 	{
-		file: "relay/observe.go", old: dataOf,
-		new:  "	_ = proto.Unmarshal(m.GetData(), new(pb.WakuMessage))\n" + dataOf,
+		file: "relay/observe.go", old: getDataLine,
+		new:  "	_ = proto.Unmarshal(m.GetData(), new(pb.WakuMessage))\n" + getDataLine,
 		want: "decode not counted: proto.Unmarshal in (*Relay).observe (called from ",
 	},
 	{
@@ -56,9 +55,8 @@ var mutants = []mutant{
 	},
 }
 
-// TestMutants: in the packages that count, what is put in is found and nothing
-// else, so that what they do not count is declared. The others need not be
-// compiled anew for it; the command examines them all ("make vet").
+// The mutated packages have one finding per mutant and no other, so their real uncounted work is all declared. The test
+// loads only these packages, to avoid recompiling the rest. "make vet" examines them all.
 func TestMutants(t *testing.T) {
 	t.Parallel()
 	overlay, want := mutate(t)
