@@ -11,7 +11,7 @@ import (
 )
 
 // An inbox benchmark in which no scenario ran is still printed, with the reason on stderr and exit code 3.
-func TestInboxProvesNothing(t *testing.T) {
+func TestInboxWithoutScenariosIsUnusable(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	out := &output{stdout: &stdout, stderr: &stderr}
 	if err := printInbox(t.Context(), out, nil, inbox.Baseline{}); err != nil {
@@ -23,7 +23,7 @@ func TestInboxProvesNothing(t *testing.T) {
 }
 
 // Variables such as PGPORT apply to a server that the user names by URL, but not to the benchmark's temporary one.
-func TestForgetEnvironment(t *testing.T) {
+func TestUnsetPostgresEnv(t *testing.T) {
 	for database, want := range map[string]string{"postgres://localhost/x": "5433", "postgres:private": ""} {
 		t.Setenv("PGPORT", "5433")
 		databaseFlag{database}.unsetPostgresEnv()

@@ -10,7 +10,7 @@ import (
 )
 
 // This test replaces the embedded lock, so it must not run in parallel.
-func TestLockWithConflictNamesItsRemedy(t *testing.T) {
+func TestLockWithMergeConflictAdvisesMakeLock(t *testing.T) {
 	lock := msgpath.Lock
 	t.Cleanup(func() { msgpath.Lock = lock })
 	msgpath.Lock = slices.Concat(lock, []byte("<<<<<<< HEAD\n"))

@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// TestDiffOfLargeFiles limits the peak memory of diff on two files of 4.4 MB, with 5,000 benchmarks of 10 runs each.
-func TestDiffOfLargeFiles(t *testing.T) {
+// Each side of the diff has 4.4 MB: 5,000 benchmarks of 10 runs each.
+func TestDiffPeakMemoryOnLargeFiles(t *testing.T) {
 	testutil.Slow(t)
 	var text bytes.Buffer
 	for i := range 50_000 {

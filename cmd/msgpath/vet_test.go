@@ -21,7 +21,7 @@ func (w *blockingWriter) Write(p []byte) (int, error) {
 }
 
 // quiet, the function that cancels printAfter, waits for a write in progress.
-func TestSay(t *testing.T) {
+func TestPrintAfterCancelWaitsForWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &blockingWriter{begun: make(chan struct{}), resume: make(chan struct{})}
 		quiet := printAfter(w, "loading", time.Minute)
@@ -42,8 +42,7 @@ func TestSay(t *testing.T) {
 	})
 }
 
-// printAfter prints nothing if it is cancelled before its delay has passed.
-func TestSayNothing(t *testing.T) {
+func TestPrintAfterPrintsNothingIfCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		printAfter(&text, "loading", time.Minute)()

@@ -40,7 +40,7 @@ func TestRaceCoversWhatNodeImports(t *testing.T) {
 }
 
 // "make check" must use the same flags as "make race", or it would compile every dependency again.
-func TestCheckHasThePassOfMakeRace(t *testing.T) {
+func TestMakeCheckIncludesMakeRace(t *testing.T) {
 	t.Parallel()
 	s := stub(t, "go", "")
 	_, race, _ := s.run(t, ".ci/test race")

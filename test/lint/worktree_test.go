@@ -70,7 +70,7 @@ func TestWorktreeNamesItsOwnCommit(t *testing.T) {
 
 // In a linked worktree, git exports GIT_DIR and GIT_INDEX_FILE to hooks. .ci/documents must still commit to its scratch
 // repository, and leave the user's unchanged.
-func TestDocumentsUnderAHookLeavesTheRepository(t *testing.T) {
+func TestDocumentsScriptInGitHookKeepsRepositoryUnchanged(t *testing.T) {
 	t.Parallel()
 	s := stubWithWorktree(t)
 	const state = "go version; git -C w rev-parse HEAD; git -C w status --porcelain; cat .git/config"
@@ -88,7 +88,7 @@ func TestDocumentsUnderAHookLeavesTheRepository(t *testing.T) {
 	}
 }
 
-func TestFiguresNeedACommit(t *testing.T) {
+func TestPublishingScriptsRefuseBinaryWithoutCommit(t *testing.T) {
 	t.Parallel()
 	s := stubWithWorktree(t)
 	for _, script := range []string{".ci/documents screenshot", "go version; mkdir -p docs/benchmarks; .ci/benchmarks"} {

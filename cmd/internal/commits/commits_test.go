@@ -164,8 +164,7 @@ func (b breakpoint) whenReached(do func()) <-chan error {
 	return done
 }
 
-// TestRunInterrupted: an interrupt at any time ends Run and leaves no worktree.
-func TestRunInterrupted(t *testing.T) {
+func TestInterruptedBuildLeavesNoWorktree(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		pause func(t *testing.T, o *Build, cancel func()) (resumed <-chan error)

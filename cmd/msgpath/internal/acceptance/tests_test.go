@@ -112,7 +112,7 @@ func TestLongWaitShowsProgress(t *testing.T) {
 	})
 }
 
-func TestMessagePathExists(t *testing.T) {
+func TestMessagePathPackagesExist(t *testing.T) {
 	for _, pattern := range messagePathPackages {
 		if _, err := os.Stat(filepath.Join(root, strings.TrimSuffix(pattern, "/..."))); err != nil {
 			t.Error(err)

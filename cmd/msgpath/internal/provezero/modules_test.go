@@ -84,7 +84,7 @@ func writeAdopterModule(t *testing.T) string {
 
 // Prove works on a third-party module without a list of sites. For such a module, counters is in the module cache,
 // where an overlay may not replace a file.
-func TestProofOfAdopter(t *testing.T) {
+func TestProofOfThirdPartyModule(t *testing.T) {
 	t.Setenv("GOPROXY", writeProxy(t, "../../../../counters"))
 	t.Setenv("GONOSUMDB", "*")
 	t.Setenv("GOFLAGS", "-modcacherw")

@@ -47,7 +47,7 @@ func otherModule(t *testing.T, edits map[string][2]string) string {
 
 // Prove fails if, in the production build, a function of counters does something or is called outside "if
 // counters.Enabled". It names each trace: the functions that differ, a variable, the names of sites.
-func TestProductionCounts(t *testing.T) {
+func TestProofFailsIfProductionBuildDoesWork(t *testing.T) {
 	const (
 		receive = "traffic.(*receive).Receive: "
 		put     = "traffic.(*Shelf).Put: "
@@ -116,7 +116,7 @@ func main() {
 	}
 }
 
-func TestPadding(t *testing.T) {
+func TestProofNamesPaddedStructs(t *testing.T) {
 	t.Parallel()
 	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `type (
 	alias       = counters.Set

@@ -39,7 +39,7 @@ func withCleanRuns(t *testing.T) *selftest {
 
 // The judges (diff, lock and gate) reject each outcome mutant and one extra event of each kind, and accept the harmless
 // changes. "make selftest" also tries the other work mutants and the compiled ones, which takes minutes.
-func TestJudgesDetectMutantsAndPassHarmlessChanges(t *testing.T) {
+func TestMutantsGetExpectedVerdicts(t *testing.T) {
 	testutil.Slow(t)
 	s := withCleanRuns(t)
 	limits, err := s.limitMutants()
@@ -72,7 +72,7 @@ func TestJudgesDetectMutantsAndPassHarmlessChanges(t *testing.T) {
 }
 
 // There is a mutant for each event at each call site of each node, and for each path.
-func TestWorkCoversEverything(t *testing.T) {
+func TestWorkMutantsCoverEverySiteAndPath(t *testing.T) {
 	if !counters.Enabled {
 		t.Skip("this build has no call sites")
 	}
@@ -176,7 +176,7 @@ func TestTwoRunsDetectNoSlowdown(t *testing.T) {
 	}
 }
 
-func TestCompareLike(t *testing.T) {
+func TestAAComparisonHasNoCountAlarm(t *testing.T) {
 	withCleanRuns(t)
 	o := smallOptions()
 	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", runsPerComparison
@@ -207,7 +207,7 @@ func TestSourceMutantsApply(t *testing.T) {
 	}
 }
 
-func TestRefuses(t *testing.T) {
+func TestRunRejectsEmptyOptions(t *testing.T) {
 	if _, err := Run(t.Context(), Options{}); err == nil {
 		t.Error("no comparisons: no error")
 	}

@@ -130,8 +130,7 @@ func expect(t *testing.T, report Report, want map[string][]string) {
 	}
 }
 
-// Examine returns the error of a cancelled context.
-func TestExamineEnds(t *testing.T) {
+func TestExamineStopsOnCancel(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
