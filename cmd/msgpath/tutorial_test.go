@@ -125,16 +125,20 @@ func (r *pageRunner) save(text string) bool {
 // "download" or "slow" run only if MSGPATH_SLOW_TESTS is set. Commands must succeed, unless their block has a mark such
 // as exit=1.
 func (r *pageRunner) follow(text string) {
-	printed, skipped, ran := "", false, false
+	printed := ""
+	skipped, ran := false, false
 	for _, block := range codeBlock.FindAllStringSubmatch(shownCommand.ReplaceAllString(text, ""), -1) {
 		switch language, mark, text := block[1], block[2], block[4]; {
 		case r.save(text):
 		case language == "sh":
-			if r.Setenv("GOPROXY", "off"); mark == "download" {
+			r.Setenv("GOPROXY", "off")
+			if mark == "download" {
 				r.Setenv("GOPROXY", r.proxy)
 			}
-			if skipped = (mark == "download" || mark == "slow") && !testutil.SlowEnabled(); !skipped {
-				printed, ran = r.runScript(cmp.Or(block[3], "0"), text), true
+			skipped = (mark == "download" || mark == "slow") && !testutil.SlowEnabled()
+			if !skipped {
+				printed = r.runScript(cmp.Or(block[3], "0"), text)
+				ran = true
 			}
 		case !skipped:
 			for line := range strings.Lines(text) {

@@ -52,7 +52,8 @@ func TestCheckout(t *testing.T) {
 	git(t, top, "commit", "-qam", "add")
 	git(t, top, "rm", "-q", "third party")
 	git(t, top, "sparse-checkout", "set", "elsewhere")
-	hook, tree := filepath.Join(top, ".git/hooks/post-index-change"), t.TempDir()
+	tree := t.TempDir()
+	hook := filepath.Join(top, ".git/hooks/post-index-change")
 	write(t, hook, "#!/bin/sh\nrm \"$0\"\n") // the hook deletes itself if it runs
 	if err := os.Chmod(hook, 0o755); err != nil {
 		t.Fatal(err)

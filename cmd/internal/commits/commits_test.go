@@ -88,7 +88,8 @@ func TestBuild(t *testing.T) {
 	state := func() string {
 		return git(t, dir, "status", "--porcelain", "--ignored") + git(t, dir, "worktree", "list") + git(t, dir, "rev-parse", "HEAD")
 	}
-	before, b := state(), newBuild(t, dir, "HEAD")
+	before := state()
+	b := newBuild(t, dir, "HEAD")
 	if err := b.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "undeclared") {
 		t.Errorf("got %v, want the compiler's error", err)
 	}

@@ -96,7 +96,8 @@ func TestOnlyChangedPackagesAreTestedAgain(t *testing.T) {
 
 func TestLongWaitShowsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, ended := new(testLog), make(chan error)
+		log := new(testLog)
+		ended := make(chan error)
 		go func() {
 			time.Sleep(20 * time.Second)
 			io.WriteString(log, `{"Action":"pass","Package":"p",`) // a pipe may split a line

@@ -25,9 +25,13 @@ func TestOutdatedTables(t *testing.T) {
 		canReadDead bool
 	}{{"sqlite", 1, false}, {"sqlite", 3, true}, {"pgx", 1, false}, {"pgx", 4, true}} {
 		t.Run(fmt.Sprint(c.driver, c.version), func(t *testing.T) {
-			source, prefix, statements, since := filepath.Join(t.TempDir(), "app.db"), "sqlite:", sqlite.New(nil).SQL(), "0"
+			prefix, source := "sqlite:", filepath.Join(t.TempDir(), "app.db")
+			statements := sqlite.New(nil).SQL()
+			since := "0"
 			if c.driver == "pgx" {
-				source, prefix, statements, since = postgrestest.Database(t), "", postgres.NewSQL(nil).SQL(), "now()"
+				prefix, source = "", postgrestest.Database(t)
+				statements = postgres.NewSQL(nil).SQL()
+				since = "now()"
 			}
 			db, err := sql.Open(c.driver, source)
 			if err != nil {

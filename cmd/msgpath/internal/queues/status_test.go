@@ -16,7 +16,8 @@ import (
 // returns its address for Open.
 func withOrder(t *testing.T, r delivery.Report, statements string) string {
 	t.Helper()
-	ctx, file := t.Context(), filepath.Join(t.TempDir(), "shop.db")
+	ctx := t.Context()
+	file := filepath.Join(t.TempDir(), "shop.db")
 	db, err := sqlite.Open(file)
 	if err != nil {
 		t.Fatal(err)
