@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	pprof "github.com/google/pprof/profile"
 	"github.com/rogpeppe/go-internal/testscript"
 	"google.golang.org/protobuf/proto"
 
@@ -95,7 +96,7 @@ func record(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(w.Close())
 }
 
-// An interrupted run leaves whole profiles.
+// An interrupted run leaves profiles that pprof can parse, and a trace that is not empty.
 func TestInterruptedWritesProfiles(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -111,6 +112,10 @@ func TestInterruptedWritesProfiles(t *testing.T) {
 	for _, name := range names {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() == 0 {
 			t.Errorf("%s is empty or is not there: %v", name, err)
+		}
+		data, _ := os.ReadFile(filepath.Join(dir, name))
+		if _, err := pprof.ParseData(data); err != nil && name != "trace" {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
