@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// An inbox benchmark in which no scenario ran is still printed, with the reason on stderr and exit code 3.
+// The result is still printed, with the reason on stderr and exit code 3.
 func TestInboxWithoutScenariosIsUnusable(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	out := &output{stdout: &stdout, stderr: &stderr}

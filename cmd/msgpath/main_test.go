@@ -120,7 +120,6 @@ func TestInterruptedWritesProfiles(t *testing.T) {
 	}
 }
 
-// run must let a panic through, and not turn it into an exit code.
 func TestPanicIsNotSwallowed(t *testing.T) {
 	defer func() {
 		if recover() == nil {

@@ -118,8 +118,7 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-// wantNoWorktrees fails the test if the repository in dir has a linked worktree.
-func wantNoWorktrees(t *testing.T, dir string) {
+func wantNoLinkedWorktrees(t *testing.T, dir string) {
 	t.Helper()
 	if list := git(t, dir, "worktree", "list"); strings.Contains(list, "\n") {
 		t.Errorf("worktrees are left:\n%s", list)
@@ -198,7 +197,7 @@ func TestInterruptedBuildLeavesNoWorktree(t *testing.T) {
 			if err := <-resumed; err != nil {
 				t.Error(err)
 			}
-			wantNoWorktrees(t, dir)
+			wantNoLinkedWorktrees(t, dir)
 		})
 	}
 }

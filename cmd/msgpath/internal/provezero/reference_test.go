@@ -134,7 +134,7 @@ func TestStripRefuses(t *testing.T) {
 	}
 }
 
-// In the counters package, strip empties the functions of the files that only the production build has.
+// In package counters, strip empties the functions of production-only files.
 func TestStripCounters(t *testing.T) {
 	const body = "package p\n\nfunc f(n int) {\n\tg(n)\n}\n\nfunc g(n int) (a, b int, c []string) { return n, n, nil }\n"
 	const empty = "package p\n\nfunc f(n int) {}\n\n\n\nfunc g(n int) (a, b int, c []string) { return 0, 0, nil }\n"

@@ -190,7 +190,6 @@ func TestAAComparisonHasNoCountAlarm(t *testing.T) {
 	}
 }
 
-// The repository still has the lines that the source mutants replace.
 func TestSourceMutantsApply(t *testing.T) {
 	for _, m := range append([]sourceMutant{unsafeMutant}, sourceMutants...) {
 		if _, err := m.apply("../../../.."); err != nil {
