@@ -46,14 +46,14 @@ func TestDelivery(t *testing.T) {
 	})
 }
 
-func runDeliveryScript(t *testing.T, database, shown string) {
+func runDeliveryScript(t *testing.T, database, printedName string) {
 	testscript.Run(t, testscript.Params{
 		Files:               []string{"testdata/delivery.txtar"},
 		RequireExplicitExec: true,
 		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits},
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("DATABASE", database)
-			e.Setenv("SHOWN", shown)
+			e.Setenv("SHOWN", printedName)
 			e.Setenv("REFUSED", testutil.ReservePort(t).String())
 			return nil
 		},
@@ -99,7 +99,7 @@ func fillBillingInbox[Tx any](t *testing.T, db delivery.Database[Tx]) {
 			outcome.ID = claimed[0].ID
 			return db.Settle(ctx, tx, 1, []delivery.Outcome{outcome})
 		}))
-		for purged := 0; i == 0 && purged == 0; { // Purge may return 0 in the millisecond of the Accept
+		for purged := 0; i == 0 && purged == 0; { // Purge may delete nothing in the same millisecond as Accept
 			purged, err = db.Purge(ctx, queue.ID, 0, 1)
 			check(err)
 		}

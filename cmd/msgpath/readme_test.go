@@ -44,7 +44,7 @@ func checkShown(t *testing.T, page string) {
 	if !shownCommand.Match(readme) {
 		t.Fatal("no command is shown")
 	}
-	fixed := shownCommand.ReplaceAllFunc(readme, func(block []byte) []byte {
+	updated := shownCommand.ReplaceAllFunc(readme, func(block []byte) []byte {
 		parts := shownCommand.FindSubmatch(block)
 		command := string(parts[2])
 		var stdout, stderr bytes.Buffer
@@ -59,7 +59,7 @@ func checkShown(t *testing.T, page string) {
 		return []byte(string(parts[1]) + "```\n" + printed + "```\n")
 	})
 	if *golden.Update {
-		if err := os.WriteFile(page, fixed, 0o644); err != nil {
+		if err := os.WriteFile(page, updated, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -82,6 +82,7 @@ func excerpt(t *testing.T, text string, numbers []string) string {
 	return strings.Join(chosen, "\n\n") + "\n"
 }
 
+// shownHook matches the README's example of a hook, which is a call of package counters.
 var shownHook = regexp.MustCompile("(?s)```go\n(.*?)```")
 
 func TestReadmeShowsARealHook(t *testing.T) {

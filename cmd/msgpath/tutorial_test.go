@@ -22,7 +22,7 @@ var (
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
-// The sections that need a C compiler have their own tests.
+// TestGatingPage skips the sections that need a C compiler, which recipe_test.go covers.
 func TestGatingPage(t *testing.T) {
 	page := readPage(t, "docs/gating.md")
 	for _, heading := range []string{otherLanguagesHeading, copiesRecipeHeading} {
@@ -120,10 +120,10 @@ func (r *pageRunner) save(text string) bool {
 	return true
 }
 
-// follow goes through the code blocks of text. It saves files, runs sh blocks, and requires each line of any other
-// block in the output of the last sh block. Only blocks marked "download" may use the module proxy. Blocks marked
-// "download" or "slow" run only if MSGPATH_SLOW_TESTS is set. Commands must succeed, unless their block has a mark such
-// as exit=1.
+// follow goes through the code blocks of text. It saves those that name a file, and runs sh blocks. Any other block is
+// expected output: the last sh block must have printed each of its lines. Only blocks marked "download" may use the
+// module proxy. Blocks marked "download" or "slow" run only if MSGPATH_SLOW_TESTS is set. Commands must succeed, unless
+// their block has a mark such as exit=1.
 func (r *pageRunner) follow(text string) {
 	printed := ""
 	skipped, ran := false, false

@@ -20,22 +20,21 @@ func (w *blockingWriter) Write(p []byte) (int, error) {
 	return w.Builder.Write(p)
 }
 
-// quiet, the function that cancels printAfter, waits for a write in progress.
 func TestPrintAfterCancelWaitsForWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &blockingWriter{begun: make(chan struct{}), resume: make(chan struct{})}
-		quiet := printAfter(w, "loading", time.Minute)
+		cancel := printAfter(w, "loading", time.Minute)
 		<-w.begun
-		quietReturned := make(chan struct{})
-		go func() { quiet(); close(quietReturned) }()
+		cancelReturned := make(chan struct{})
+		go func() { cancel(); close(cancelReturned) }()
 		synctest.Wait()
 		select {
-		case <-quietReturned:
+		case <-cancelReturned:
 			t.Error("quiet returns while the line is being written")
 		default:
 		}
 		close(w.resume)
-		<-quietReturned
+		<-cancelReturned
 		if got := w.String(); got != "loading\n" {
 			t.Errorf("said %q", got)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// CI runs on Linux. go vet would compile every dependency for each other system, so this reads the source instead.
+// CI runs on Linux, so this test type-checks the source for other systems. go vet would compile every dependency.
 func TestTypesOnOtherSystems(t *testing.T) {
 	testutil.Slow(t)
 	checkout, err := filepath.Abs(root)

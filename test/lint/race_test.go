@@ -7,7 +7,7 @@ import (
 )
 
 // runsRace stands in for go, the C compiler and gotestsum. As go test, it prints its call and
-// the variables that add tests, and exits with $TEST_STATUS.
+// the variables that enable the slow and long tests, and exits with $TEST_STATUS.
 const runsRace = `case $1 in
 	env | tool) echo go ;;
 	-E) cat >/dev/null ;;

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// With CDPATH, cd prints its directory among the test events, or enters another checkout.
+// If CDPATH is set, cd may print its directory into the JSON output of the tests, or enter another checkout.
 func TestCDPATHChangesNothing(t *testing.T) {
 	t.Parallel()
 	s, other := stub(t, "go", findsTools), stub(t, "go", "")
@@ -41,7 +41,7 @@ func TestScriptsUnsetCDPATH(t *testing.T) {
 	}
 }
 
-// One of these recipes needs pipefail, and the other -e.
+// To notice a failed command, "make test" needs the shell option pipefail, and "make static" needs -e.
 func TestRecipesFailWithAnyShell(t *testing.T) {
 	t.Parallel()
 	s := stub(t, "go", findsTools)

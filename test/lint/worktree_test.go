@@ -69,13 +69,13 @@ func TestWorktreeNamesItsOwnCommit(t *testing.T) {
 }
 
 // In a linked worktree, git exports GIT_DIR and GIT_INDEX_FILE to hooks. .ci/documents must still commit to its scratch
-// repository, and leave the user's unchanged.
+// repository, and leave the user's repository unchanged.
 func TestDocumentsScriptInGitHookKeepsRepositoryUnchanged(t *testing.T) {
 	t.Parallel()
 	s := stubWithWorktree(t)
 	const state = "go version; git -C w rev-parse HEAD; git -C w status --porcelain; cat .git/config"
 	before, _, _ := s.run(t, state, gitEnvironment...)
-	// .ci/documents fails after it has committed its draft, because the stub writes no result.
+	// .ci/documents fails after its scratch commit ("draft"), because the stub writes no result.
 	const hook = `cd w; export GIT_DIR=$DIR/.git/worktrees/w; export GIT_INDEX_FILE=$GIT_DIR/index
 		VERSION='msgpath, commit abc' .ci/documents baseline`
 	out, _, _ := s.run(t, hook, gitEnvironment...)

@@ -125,13 +125,13 @@ func wantNoLinkedWorktrees(t *testing.T, dir string) {
 	}
 }
 
-// A breakpoint is a shell script that writes to the pipe reached, and then waits for a line from the pipe resume.
+// A breakpoint is a shell script that writes to the pipe "reached", and then waits for a line from the pipe "resume".
 type breakpoint struct {
 	script          string
 	reached, resume *os.File // named pipes
 }
 
-func newBreakpoint(t *testing.T, then string) breakpoint {
+func newBreakpoint(t *testing.T, nextCommand string) breakpoint {
 	t.Helper()
 	dir := t.TempDir()
 	pipe := func(name string) *os.File {
@@ -147,7 +147,7 @@ func newBreakpoint(t *testing.T, then string) breakpoint {
 		return f
 	}
 	b := breakpoint{reached: pipe("reached"), resume: pipe("on")}
-	b.script = fmt.Sprintf("#!/bin/sh\necho > %s\nread line < %s\n%s\n", b.reached.Name(), b.resume.Name(), then)
+	b.script = fmt.Sprintf("#!/bin/sh\necho > %s\nread line < %s\n%s\n", b.reached.Name(), b.resume.Name(), nextCommand)
 	return b
 }
 

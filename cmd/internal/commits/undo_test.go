@@ -47,7 +47,7 @@ func filesAfterUndo(t *testing.T, top, commit string) map[string]string {
 	return files
 }
 
-// commitFiles writes files into the repository at top, which it makes if necessary, and commits all.
+// commitFiles writes files into the repository at top, which it creates if necessary, and commits every change.
 func commitFiles(t *testing.T, top string, files map[string]string) {
 	t.Helper()
 	git(t, top, "init", "-q")
@@ -93,7 +93,7 @@ func TestUndoFiltersNoUnchangedFile(t *testing.T) {
 	wantFiles(t, filesAfterUndo(t, top, "HEAD~"), base)
 }
 
-// The clone lacks the contents of the other directories, and its remote is gone.
+// The clone has only the contents of the directory "service", and its remote is gone.
 func TestUndoOfSparsePartialClone(t *testing.T) {
 	origin, top := t.TempDir(), t.TempDir()
 	commitFiles(t, origin, map[string]string{"service/code": "old", "other/changed": "1", "other/same": "2", "gone/file": "3"})

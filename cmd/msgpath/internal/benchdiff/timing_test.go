@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-var timed = []verdict.Series{{Scenario: "micro", Path: "zerocopy"}, {Scenario: "macro", Path: "raw"}, {Scenario: "micro", Path: "baseline"}}
+var timedSeries = []verdict.Series{{Scenario: "micro", Path: "zerocopy"}, {Scenario: "macro", Path: "raw"}, {Scenario: "micro", Path: "baseline"}}
 
 // TestMain acts as a benchmark worker if the test binary is called with "worker FILE". Each run reports the same CPU
 // time. If FILE exists, the worker removes it and reports that run as invalid.
@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) != 3 || os.Args[1] != "worker" {
 		os.Exit(m.Run())
 	}
-	err := interleave.Serve(os.Stdin, os.Stdout, timed, func(s verdict.Series, _ interleave.Pause) (verdict.Record, error) {
+	err := interleave.Serve(os.Stdin, os.Stdout, timedSeries, func(s verdict.Series, _ interleave.Pause) (verdict.Record, error) {
 		record := verdict.Record{Environment: map[string]string{"cpu": "any"}, Runs: []verdict.Run{{Series: s, Number: 1, Format: string(format.Bench), Messages: 1}}}
 		if os.Remove(os.Args[2]) == nil {
 			record.Runs[0].Unusable = "a message was lost"
@@ -34,8 +34,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// timeWorkers times two workers for count rounds. If failOnce is set, the second worker has one invalid run.
-func timeWorkers(t *testing.T, count int, failOnce bool) Results {
+// timeWorkers times two workers for numRounds rounds. If failOnce is set, the second worker has one invalid run.
+func timeWorkers(t *testing.T, numRounds int, failOnce bool) Results {
 	t.Helper()
 	dir := t.TempDir()
 	if failOnce {
@@ -47,23 +47,24 @@ func timeWorkers(t *testing.T, count int, failOnce bool) Results {
 	for side, name := range sideNames {
 		workers[side] = []string{os.Args[0], "worker", filepath.Join(dir, name)}
 	}
-	results, err := Options{Rounds: count}.timeInSlices(t.Context(), workers, timed)
+	results, err := Options{Rounds: numRounds}.timeInSlices(t.Context(), workers, timedSeries)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return results
 }
 
+// With Rounds 0, a pilot (a few rounds that only measure the noise) chooses the number of rounds.
 func TestResultsArePairedRoundsWithoutPilot(t *testing.T) {
-	for count, want := range map[int]int{0: rounds.Fewest, 3: 3} {
-		results := timeWorkers(t, count, false)
-		for _, s := range timed {
+	for numRounds, want := range map[int]int{0: rounds.Fewest, 3: 3} {
+		results := timeWorkers(t, numRounds, false)
+		for _, s := range timedSeries {
 			if before, after := len(results[0].Index().RunsOf(s)), len(results[1].Index().RunsOf(s)); before != want || after != want {
-				t.Errorf("Rounds %d: %s has %d and %d runs, want %d", count, s.Name(), before, after, want)
+				t.Errorf("Rounds %d: %s has %d and %d runs, want %d", numRounds, s.Name(), before, after, want)
 			}
 		}
 		if pairing := results[0].Environment[verdict.Pairing]; pairing == "" || results[1].Environment[verdict.Pairing] != pairing {
-			t.Errorf("Rounds %d: the sides are not marked as paired", count)
+			t.Errorf("Rounds %d: the sides are not marked as paired", numRounds)
 		}
 	}
 }

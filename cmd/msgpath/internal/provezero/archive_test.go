@@ -41,11 +41,11 @@ func TestReadArchiveAgreesWithObjdump(t *testing.T) {
 		}
 		symbols := 0
 		for _, name := range names {
-			whole := got.functions[name][0]
-			code, relocs := whole.code, whole.relocs
+			body := got.functions[name][0]
+			code, relocs := body.code, body.relocs
 			for _, in := range want.functions[name] {
 				bytes := in.code
-				if arch == "arm64" { // objdump prints words
+				if arch == "arm64" { // objdump prints a little-endian word, not bytes
 					bytes = bytes[6:] + bytes[4:6] + bytes[2:4] + bytes[:2]
 				}
 				var found bool
@@ -55,7 +55,7 @@ func TestReadArchiveAgreesWithObjdump(t *testing.T) {
 				for _, m := range symbol.FindAllStringSubmatch(in.relocs, -1) {
 					symbols++
 					if _, relocs, found = strings.Cut(relocs, strings.TrimSuffix(strconv.Quote(m[1]), `"`)); !found {
-						t.Fatalf("%s: %s lacks the relocation %s:\n%s", arch, name, m[0], whole.relocs)
+						t.Fatalf("%s: %s lacks the relocation %s:\n%s", arch, name, m[0], body.relocs)
 					}
 				}
 			}

@@ -46,7 +46,7 @@ func otherModule(t *testing.T, edits map[string][2]string) string {
 }
 
 // Prove fails if, in the production build, a function of counters does something or is called outside "if
-// counters.Enabled". It names each trace: the functions that differ, a variable, the names of sites.
+// counters.Enabled". Its output names what is left of counting: functions, variables and site names.
 func TestProofFailsIfProductionBuildDoesWork(t *testing.T) {
 	const (
 		receive = "traffic.(*receive).Receive: "

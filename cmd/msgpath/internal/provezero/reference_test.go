@@ -70,7 +70,7 @@ func typeCheck(t *testing.T, fset *token.FileSet, known fakeImporter, path, src 
 	return &packages.Package{PkgPath: path, Name: pkg.Name(), Types: pkg, Fset: fset, Syntax: []*ast.File{file}, CompiledGoFiles: []string{name}, TypesInfo: info}
 }
 
-const head = "package p\n\nimport \"" + testCounters + "\"\n\nvar c counters.Set\n\n"
+const preamble = "package p\n\nimport \"" + testCounters + "\"\n\nvar c counters.Set\n\n"
 
 func TestStrip(t *testing.T) {
 	for _, tt := range []struct{ name, src, want string }{
@@ -90,14 +90,14 @@ func TestStrip(t *testing.T) {
 		{"assignment", "func f(s counters.Site) { r := s; f(r) }", "func f() { ; f() }"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			out, err := stripped(t, "example.org/p", head+tt.src)
+			out, err := stripped(t, "example.org/p", preamble+tt.src)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := strings.TrimPrefix(out, head); got != tt.want {
+			if got := strings.TrimPrefix(out, preamble); got != tt.want {
 				t.Errorf("strip gives\n%s\nwant\n%s", got, tt.want)
 			}
-			if a, b := strings.Count(head+tt.src, "\n"), strings.Count(out, "\n"); a != b {
+			if a, b := strings.Count(preamble+tt.src, "\n"), strings.Count(out, "\n"); a != b {
 				t.Errorf("%d lines became %d", a, b)
 			}
 			if _, err := parser.ParseFile(token.NewFileSet(), "out.go", out, 0); err != nil {
@@ -126,7 +126,7 @@ func TestStripRefuses(t *testing.T) {
 		{"or", "func f(n int) { if counters.Enabled || n > 1 { n++ } }", "a condition on counters.Enabled and on more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			_, err := stripped(t, "example.org/p", head+tt.src)
+			_, err := stripped(t, "example.org/p", preamble+tt.src)
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v, want %q", err, tt.want)
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 )
 
-// withOrder creates a database with the report r and one message in its outbox, runs the SQL statements on it, and
-// returns its address for Open.
+// withOrder creates a database whose outbox has one message and the status report r, runs the SQL statements on it,
+// and returns its address for Open.
 func withOrder(t *testing.T, r delivery.Report, statements string) string {
 	t.Helper()
 	ctx := t.Context()
@@ -31,8 +31,8 @@ func withOrder(t *testing.T, r delivery.Report, statements string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := tables.Queue(ctx, "shop", true)
-	if err := errors.Join(err, tables.Report(ctx, out.ID, r), tables.Transact(ctx, func(tx *sql.Tx) error {
+	outbox, err := tables.Queue(ctx, "shop", true)
+	if err := errors.Join(err, tables.Report(ctx, outbox.ID, r), tables.Transact(ctx, func(tx *sql.Tx) error {
 		_, err := d.Enqueue(ctx, tx, delivery.Message{Topic: "orders", ContentTopic: "/shop/1/order/json"})
 		if err == nil {
 			_, err = tx.ExecContext(ctx, statements)

@@ -37,8 +37,9 @@ func withCleanRuns(t *testing.T) *selftest {
 	return s
 }
 
-// The judges (diff, lock and gate) reject each outcome mutant and one extra event of each kind, and accept the harmless
-// changes. "make selftest" also tries the other work mutants and the compiled ones, which takes minutes.
+// The judges (diff, lock and gate) reject each outcome mutant, such as a lost message, and a sample of the work
+// mutants, which add an event such as a decode. The judges accept the harmless changes. "make selftest" also tries the
+// other work mutants and those that edit the source, which takes minutes.
 func TestMutantsGetExpectedVerdicts(t *testing.T) {
 	testutil.Slow(t)
 	s := withCleanRuns(t)
@@ -46,10 +47,10 @@ func TestMutantsGetExpectedVerdicts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kinds := group{name: "work"}
+	workSample := group{name: "work"}
 	for i, work := range s.workMutants()[:len(extraWork)*len(extraWork)] {
 		if i%len(extraWork) == i/len(extraWork) { // a different event and call site each time
-			kinds.mutants = append(kinds.mutants, work)
+			workSample.mutants = append(workSample.mutants, work)
 		}
 	}
 	for _, tt := range []struct {
@@ -58,7 +59,7 @@ func TestMutantsGetExpectedVerdicts(t *testing.T) {
 	}{
 		{group{"outcome", s.outcomeMutants()}, 40},
 		{group{"limit", limits[:min(5, len(limits))]}, 5},
-		{kinds, len(extraWork)},
+		{workSample, len(extraWork)},
 		{group{harmlessGroup, s.harmlessChanges()}, 7},
 	} {
 		r, err := s.tryGroup(t.Context(), tt.group, bench.NewProgress(nil, 0))

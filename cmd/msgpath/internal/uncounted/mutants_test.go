@@ -55,8 +55,8 @@ var mutants = []mutant{
 	},
 }
 
-// The mutated packages have one finding per mutant and no other, so their real uncounted work is all declared. The test
-// loads only these packages, to avoid recompiling the rest. "make vet" examines them all.
+// The mutated packages have one finding per mutant and no other, so without the mutants they have none. The test
+// loads only these packages, to avoid recompiling the rest. "make vet" examines every package.
 func TestMutants(t *testing.T) {
 	t.Parallel()
 	overlay, want := mutate(t)
