@@ -58,7 +58,7 @@ func TestHelpOfCheckSaysThatTestsRun(t *testing.T) {
 	}
 }
 
-func TestHelpLeavesSubcommandsToTheirCommand(t *testing.T) {
+func TestTopHelpIsShortAndCommandHelpListsSubcommands(t *testing.T) {
 	if text := help(t, "--help"); strings.Count(text, "\n") > 55 {
 		t.Errorf("msgpath --help has more than 55 lines:\n%s", text)
 	}

@@ -97,7 +97,7 @@ func record(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 // An interrupted run leaves profiles that pprof can parse, and a trace that is not empty.
-func TestInterruptedWritesProfiles(t *testing.T) {
+func TestInterruptedBenchmarkWritesProfiles(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	dir := t.TempDir()

@@ -82,7 +82,7 @@ func TestUndoKeepsIgnoredFilesAndRevertsAllOthers(t *testing.T) {
 }
 
 // Undo must not run a smudge filter on an unchanged file. Git LFS is such a filter, and fails without its server.
-func TestUndoFiltersNoUnchangedFile(t *testing.T) {
+func TestUndoDoesNotFilterUnchangedFiles(t *testing.T) {
 	top := t.TempDir()
 	base := map[string]string{".gitattributes": "*.png filter=large\n", "logo.png": "picture", "code": "old"}
 	commitFiles(t, top, base)

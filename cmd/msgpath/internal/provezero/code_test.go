@@ -79,7 +79,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func TestContains(t *testing.T) {
+func TestSymbolsContainFunction(t *testing.T) {
 	symbols := []string{"p.f", "p.(*T[go.shape.[]uint8]).g.func1", "p.h[go.shape.int]"}
 	for function, want := range map[string]bool{"p.f": true, "p.(*T).g": true, "p.h": true, "p.g": false, "p.": false, "p.ff": false} {
 		if got := contains(symbols, function); got != want {

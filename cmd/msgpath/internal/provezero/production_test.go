@@ -104,7 +104,7 @@ func TestProofFailsIfProductionBuildDoesWork(t *testing.T) {
 
 // Text that only resembles a site's name must not fail the proof. Here a log message contains "traffic.send", and "u.u"
 // is short enough to occur in any program's machine code.
-func TestTextLikeASiteIsNoSite(t *testing.T) {
+func TestProofIgnoresTextThatResemblesASiteName(t *testing.T) {
 	t.Parallel()
 	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `var short = counters.NewSite("u.u")
 

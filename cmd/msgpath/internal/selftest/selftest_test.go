@@ -163,7 +163,7 @@ func TestInterval(t *testing.T) {
 	}
 }
 
-func TestFourBatchesAlwaysDecide(t *testing.T) {
+func TestAlarmRateIsDecidedAfterFourBatches(t *testing.T) {
 	for n := range 4*comparisonsPerBatch + 1 {
 		if a := (alarms{compared: 4 * comparisonsPerBatch, timeAlarms: n}); a.exitCode() == verdict.ExitUnexamined {
 			t.Errorf("%+v is undecided", a)
@@ -171,7 +171,7 @@ func TestFourBatchesAlwaysDecide(t *testing.T) {
 	}
 }
 
-func TestTwoRunsDetectNoSlowdown(t *testing.T) {
+func TestTwoRunsAreTooFewToDetectASlowdown(t *testing.T) {
 	if s := withCleanRuns(t); detectsSlowdown(s.clean, s.clean) {
 		t.Error("the control passes with too few runs for a timing verdict")
 	}
