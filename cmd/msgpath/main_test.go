@@ -50,7 +50,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, testutil.IsolateGit()...)
-			// $LOCK follows the code, so scripts compare new measurements only with it. The counts in $FROZEN are fixed.
+			// Scripts compare new measurements only with $LOCK, which follows the code. $FROZEN has fixed counts.
 			env.Setenv("LOCK", filepath.Join(root, "msgpath.lock"))
 			env.Setenv("FROZEN", filepath.Join(root, "docs", "examples", "before.json"))
 			// Share the build cache, so that scripts do not compile the standard library again.

@@ -37,9 +37,9 @@ func withCleanRuns(t *testing.T) *selftest {
 	return s
 }
 
-// The judges (diff, lock and gate) reject each outcome mutant, such as a lost message, and a sample of the work
-// mutants, which add an event such as a decode. The judges accept the harmless changes. "make selftest" also tries the
-// other work mutants and those that edit the source, which takes minutes.
+// Each mutant lists the verdicts that it expects of the judges (diff, lock and gate). This test tries all outcome
+// mutants (such as a lost message), all harmless changes, and a sample of the work and limit mutants, which add events
+// such as a decode. "make selftest" also tries the rest and the mutants that edit the source, which takes minutes.
 func TestMutantsGetExpectedVerdicts(t *testing.T) {
 	testutil.Slow(t)
 	s := withCleanRuns(t)

@@ -55,7 +55,7 @@ var mutants = []mutant{
 	},
 }
 
-// The mutated packages have one finding per mutant and no other, so without the mutants they have none. The test
+// The mutated packages have the findings that the mutants want and no others, so unchanged they have none. The test
 // loads only these packages, to avoid recompiling the rest. "make vet" examines every package.
 func TestMutants(t *testing.T) {
 	t.Parallel()
