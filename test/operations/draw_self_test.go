@@ -22,7 +22,7 @@ func TestSeedDecidesPlan(t *testing.T) {
 	}
 }
 
-// The checks are only sound for plans with these properties.
+// The checks that TestOperations makes of a cluster are only sound for plans with these properties.
 func TestPlansCanConverge(t *testing.T) {
 	for seed := range uint64(10 * seedCount) {
 		p := draw(seed)

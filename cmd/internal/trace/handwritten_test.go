@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// TestHandWritten moves a codec or a hash into and out of hand-written methods. The words of before and after select
-// the calls that testdata/shapes/handwritten makes.
+// TestHandWritten moves a codec or a hash into and out of hand-written methods. The words in the fields before and
+// after select the calls that testdata/shapes/handwritten makes.
 func TestHandWritten(t *testing.T) {
 	testutil.Slow(t)
 	program := buildBenchmark(t, "shapes", "./handwritten")

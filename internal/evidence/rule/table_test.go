@@ -28,8 +28,8 @@ func (cases numbers) check(t *testing.T) {
 	}
 }
 
-// work returns the events per message, for messages of 1,000 bytes. steady is the count without the effects of
-// chunking and batching.
+// work builds a Work for messages of 1,000 bytes, from its figures per message. In the steady count, one message that
+// is read in five chunks counts as 1, and one call that handles ten messages as 10.
 func work(count, steady, bytes float64) Work {
 	return Work{Amount: Amount{Count: count, Steady: steady, Bytes: bytes}, Size: 1000}
 }
