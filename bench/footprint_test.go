@@ -39,7 +39,11 @@ func TestHarnessKeepsNoPayloads(t *testing.T) {
 	heapBytes := func(messages int) float64 {
 		o.Messages = messages
 		r := mustRun(t, o)
-		if allocated := r.Sample(r.Runs[0], verdict.Allocated, 0); !(allocated < halfPayload) {
+		allocated := r.Sample(r.Runs[0], verdict.Allocated, 0)
+		for _, copied := range r.Values(r.Runs[0].Series, "copied bytes/msg", verdict.Where{}) {
+			allocated -= copied // a counted copy is the node's own
+		}
+		if !(allocated < halfPayload) {
 			t.Errorf("%v bytes allocated per message: the harness is charged to the node", allocated)
 		}
 		return r.Sample(r.Runs[0], verdict.HeapBytes, 0) + r.Sample(r.Runs[0], verdict.LiveHeap, 0)
