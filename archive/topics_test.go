@@ -122,6 +122,22 @@ func (r renamer) Select(ctx context.Context, s archive.Selection) ([]archive.Row
 	return rows, err
 }
 
+// treatingTopic returns a wrapper that calls treat for each selected row of the topic t1. Like a wrapper that does not
+// know Selection.WithTopic, it expects a message in such a row.
+func treatingTopic(treat func(*archive.Row)) func(archive.Backend) archive.Backend {
+	return func(b archive.Backend) archive.Backend {
+		return selectWrapper{b, func(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+			rows, err := b.Select(ctx, s)
+			for i := range rows {
+				if rows[i].Topic == "t1" {
+					treat(&rows[i])
+				}
+			}
+			return rows, err
+		}}
+	}
+}
+
 // A backend that does not know Selection.WithTopic must give the right topics. A message with a wrong topic would drop
 // out of store sync.
 func TestTopicsOfOtherBackends(t *testing.T) {
@@ -150,6 +166,9 @@ func TestTopicsOfOtherBackends(t *testing.T) {
 		},
 		// The first message has its true topic, and the stored names of the next two are topics that were asked for.
 		"swaps two names": func(b archive.Backend) archive.Backend { return renamer{b, swap, swap} },
+
+		"reads the messages of a topic":    treatingTopic(func(r *archive.Row) { r.Damaged = r.Message.ContentTopic == "" }),
+		"verifies the messages of a topic": treatingTopic(func(r *archive.Row) { r.Damaged = r.Message == nil }),
 	} {
 		for _, n := range []int{1, 8, 17} {
 			t.Run(fmt.Sprint(name, "/", n), func(t *testing.T) {
