@@ -1,0 +1,85 @@
+package acceptance
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath"
+	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/internal/interleave"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// UntimedName is the name of criterion 7. If it fails after an invalid timed run, its evidence has that run's cause.
+const UntimedName = "No stage writes to a shared message, and the untimed runs are valid and add no work"
+
+// untimedOptions returns the options of criterion 7's runs. They are the runs of make lock, so they include what the
+// timed runs lack: Waku mode, light clients and a forwarding node. Shorter runs would not do, because work on a node's
+// first messages would then be a rise that no lock can record.
+//
+// They also turn on relay.Options.CheckSharing. A node's stages, such as its validators and consumers, share each
+// message, so none of them may write to it. That check is off in the timed runs, because it reads each message before
+// and after every stage.
+func untimedOptions() bench.Options {
+	o := bench.CountsOptions()
+	o.Cold = true
+	o.StopAtInvalid = true
+	return o
+}
+
+// checkUntimedRuns runs the benchmark o, and judges it with judgeUntimedRuns. timed is the result of the timed runs.
+func checkUntimedRuns(ctx context.Context, o bench.Options, timed *verdict.Record) result {
+	if slices.ContainsFunc(timed.Runs, interleave.HasCrashed) { // the same panic would end this process
+		return notRun("a worker process crashed")
+	}
+	lock, err := verdict.Read(msgpath.Lock)
+	if err != nil {
+		return notRun("msgpath.lock: %v", err)
+	}
+	untimed, err := bench.Run(ctx, o)
+	if err != nil {
+		return notRun("%v", err)
+	}
+	return judgeUntimedRuns(&untimed, timed, &lock)
+}
+
+// judgeUntimedRuns fails if a stage wrote to a shared message, if an untimed run is invalid, or if the untimed runs
+// lack a series of lock or exceed its counts. Any invalid run fails, because a write outside the stages has no name,
+// and shows only as an altered or missing message.
+//
+// If the timed runs have failed in the same way, the outcome is NOT RUN, so that the benchmark gives the cause once.
+func judgeUntimedRuns(untimed, timed, lock *verdict.Record) result {
+	for _, run := range untimed.Runs {
+		switch {
+		case run.Unusable == "":
+		case strings.Contains(run.Unusable, relay.ErrModified.Error()):
+			return fail("%s: %s", run.Name(), run.Unusable)
+		case hasInvalidRun(timed):
+			return notRun("the untimed run of %s is invalid too, and names no writer", run.Name())
+		default:
+			return fail("the untimed run of %s is invalid: %s", run.Name(), run.Unusable)
+		}
+	}
+	compared := diff.Compare(*lock, *untimed, diff.Options{})
+	headline := compared.Headline()[0].Sentence
+	switch {
+	case compared.Exit == verdict.ExitOK:
+		return pass("in %d untimed runs, no validator, observer or consumer changed a message, and no count exceeds msgpath.lock",
+			len(untimed.Runs))
+	case compared.Exit != verdict.ExitFailed: // as in a build without counters
+		return notRun("the untimed runs cannot be compared with msgpath.lock: %s", headline)
+	case hasInvalidRun(timed) || failsOwnSeries(timed, lock):
+		return notRun("the timed runs have failed already, and the untimed runs fail against msgpath.lock too: %s", headline)
+	}
+	return fail("%s; if that is intended, run make lock", headline)
+}
+
+// failsOwnSeries reports whether r fails the comparison with those series of lock that r has.
+func failsOwnSeries(r, lock *verdict.Record) bool {
+	ran := r.Series()
+	expected := lock.Only(func(s verdict.Series, _ int) bool { return slices.Contains(ran, s) })
+	return diff.Compare(expected, *r, diff.Options{}).Exit == verdict.ExitFailed
+}
