@@ -20,6 +20,7 @@ import (
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/watchdog"
 	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
@@ -64,6 +65,8 @@ func (t *nodesTarget) startLightPeer(ctx context.Context, trackerIndex int) (l *
 	ended := make(chan error, 1)
 	go func() { ended <- l.client.Run(context.WithoutCancel(ctx)) }()
 	l.stop = sync.OnceValue(func() error {
+		watchdog.Begin()
+		defer watchdog.End()
 		l.client.Close()
 		return errors.Join(<-ended, l.host.Close())
 	})

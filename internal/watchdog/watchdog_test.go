@@ -1,7 +1,7 @@
 package watchdog
 
 import (
-	"strings"
+	"regexp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,19 +9,31 @@ import (
 
 func TestOnlyAWatchedCallWithoutProgressHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		reported := make(chan string)
-		go func() { reported <- AwaitHang(time.Second) }()
-		time.Sleep(time.Hour) // as in the verification of a large run
+		reported := make(chan string, 1)
+		go func() { reported <- AwaitHang() }()
+
+		time.Sleep(time.Hour) // no call is watched, as in the verification of a large run
+		for range 3 {         // slow calls, as if several nodes were stopped
+			Begin()
+			time.Sleep(39 * time.Second)
+			End()
+		}
+		time.Sleep(time.Hour)
 		Begin()
 		defer End()
 		for range 10 {
-			time.Sleep(35 * time.Second)
+			time.Sleep(39 * time.Second)
 			Progress()
 		}
-		stuck := time.Now()
+
+		stuckSince := time.Now()
 		text := <-reported
-		if waited := time.Since(stuck); waited < 40*time.Second || !strings.Contains(text, "watchdog/watchdog_test.go:") {
-			t.Errorf("after %v: %s", waited, text)
+		if waited := time.Since(stuckSince); waited < 40*time.Second || waited > 41*time.Second {
+			t.Errorf("the hang was reported after %v, want 40 s", waited)
+		}
+		const want = `\Ano progress for 40s.*(\n\tinternal/watchdog/watchdog_test.go:\d+)+\z`
+		if !regexp.MustCompile(want).MatchString(text) {
+			t.Errorf("want %s:\n%s", want, text)
 		}
 	})
 }

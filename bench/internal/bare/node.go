@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/watchdog"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -164,6 +165,8 @@ func (n *Node) Stop() error {
 		return nil
 	}
 	n.stopOnce.Do(func() {
+		watchdog.Begin()
+		defer watchdog.End()
 		n.cancel()
 		n.receiving.Wait()
 		n.stopErr = n.host.Close()
