@@ -140,7 +140,7 @@ func TestEachStepCanInvalidateARun(t *testing.T) {
 		"dropped":      {scripted{extraStats: verdict.Node{Dropped: 1}}, "node N dropped 1"},
 		"rejected":     {scripted{extraStats: verdict.Node{Rejected: 1}}, "node N rejected 1"},
 		"too-few":      {scripted{extraStats: verdict.Node{Delivered: -1}}, "node N delivered 9 of 10"},
-		"too-many":     {scripted{extraStats: verdict.Node{Delivered: 1}}, "node N delivered 11 of 10"},
+		"too-many":     {scripted{extraStats: verdict.Node{Delivered: 1}}, "node N delivered 11 of 10 messages, so some were delivered twice"},
 		"verify":       {scripted{failsAt: "Verify 1"}, "Verify 1"},
 		"close":        {scripted{failsAt: "Close 1"}, "Close 1"},
 		"again":        {scripted{deliveries: map[int][]int{9: {9, 9}}}, "message 9 was delivered again after the run"},

@@ -24,6 +24,15 @@ func newSelfDeliveries(messages int) selfDeliveries {
 	return selfDeliveries{selfDelivered: make(chan struct{}, messages)}
 }
 
+// recordSelfDelivery records that the publisher has delivered a message to itself. It never blocks, because a blocked
+// node could not be stopped. Only repeated deliveries can fill the channel, and checkNodes fails the run for those.
+func (s *selfDeliveries) recordSelfDelivery() {
+	select {
+	case s.selfDelivered <- struct{}{}:
+	default:
+	}
+}
+
 // drain waits until the publisher has delivered to itself every message that it published.
 func (s *selfDeliveries) drain(ctx context.Context) error {
 	if s.numDrained == s.numPublished { // always true in micro, where the timer would count as the node's allocation
