@@ -10,8 +10,8 @@
 //   - limit: just enough extra work to exceed a limit of the acceptance budget;
 //   - outcome: a lost message, a path that did not run, a call site that is renamed or counts nothing, a
 //     build that does not count, a write to the shared message;
-//   - source: edits of this module that are compiled and run, such as a copy that nobody counts,
-//     or the removal of a copy that was needed.
+//   - source: edits of this module that are compiled and run, such as a copy that nobody counts, a rise only in Waku
+//     mode, a repeated delivery, or the removal of a copy that was needed.
 //
 // A/A comparisons then test for false alarms: they compare runs of the same code with each other. No count may
 // differ, and the rate of reported slowdowns must be shown to be below 5 %.

@@ -192,7 +192,7 @@ func TestAAComparisonHasNoCountAlarm(t *testing.T) {
 }
 
 func TestSourceMutantsApply(t *testing.T) {
-	for _, m := range append([]sourceMutant{unsafeMutant}, sourceMutants...) {
+	for _, m := range append([]sourceMutant{unsafeMutant, deadlockMutant}, sourceMutants...) {
 		if _, err := m.apply("../../../.."); err != nil {
 			t.Error(err)
 		}

@@ -55,6 +55,19 @@ var sourceMutants = []sourceMutant{
 		flags: []string{"--counts"}, want: map[string]int{byLock: unusable, byAcceptanceGate: unusable},
 		reason: "shared message was modified by consumer storesync.(*Set).Add: rate_limit_proof changed",
 	},
+	{
+		// Outside a checkout, --accept skips the criteria that take minutes.
+		name: "only in Waku mode, the archive decodes and hashes for itself", file: "node/wakuarchive.go",
+		old: "a.enqueue(ctx, env, store)", new: "a.enqueue(ctx, env.Fresh(), store)",
+		flags: append([]string{"--accept"}, smallFlags...), want: map[string]int{byDiff: ok, byUntimedRuns: failed},
+		reason: "every message once more",
+	},
+	{
+		name: "the application gets each message twice", file: "node/path.go",
+		old: "appStages := o.Stages", new: "appStages := append(o.Stages, o.Stages...)",
+		flags: smallFlags, want: map[string]int{byDiff: unusable, byLock: unusable, byAcceptanceGate: unusable},
+		reason: "delivered twice",
+	},
 }
 
 // unsafeMutant removes a necessary copy. The workload's messages have no Meta, so only the acceptance tests can notice.
