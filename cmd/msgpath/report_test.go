@@ -64,3 +64,17 @@ func TestReportDelivery(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The result of a benchmark records its criteria, but not whether it failed against the lock or a limit.
+func TestReportEndsWithPassOnlyAfterTheLockAndTheLimits(t *testing.T) {
+	r := frozenRun(t, 1)
+	r.Acceptance = []verdict.Criterion{{Name: "A requirement", Outcome: verdict.CriterionPass}}
+	base := writeOutputs(t, frozenRun(t, 2))[0]
+	expectVerdict(t, verdict.ExitOK, "Acceptance: PASS", "report", writeOutputs(t, r)[0], "--base", base, "--budget", "memory")
+
+	addWork(&r)
+	costlier := writeOutputs(t, r)[0]
+	expectVerdict(t, verdict.ExitOK, "Acceptance: NOT JUDGED", "report", costlier)
+	expectVerdict(t, verdict.ExitOK, "Acceptance: NOT JUDGED", "report", costlier, "--budget", "memory")
+	expectVerdict(t, verdict.ExitFailed, "Acceptance: FAIL (a count rose)", "report", costlier, "--base", base)
+}
