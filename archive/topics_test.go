@@ -122,24 +122,8 @@ func (r renamer) Select(ctx context.Context, s archive.Selection) ([]archive.Row
 	return rows, err
 }
 
-// treatingTopic returns a wrapper that calls treat for each selected row of the topic t1. Like a wrapper that does not
-// know Selection.WithTopic, it expects a message in such a row.
-func treatingTopic(treat func(*archive.Row)) func(archive.Backend) archive.Backend {
-	return func(b archive.Backend) archive.Backend {
-		return selectWrapper{b, func(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
-			rows, err := b.Select(ctx, s)
-			for i := range rows {
-				if rows[i].Topic == "t1" {
-					treat(&rows[i])
-				}
-			}
-			return rows, err
-		}}
-	}
-}
-
 // A backend that does not know Selection.WithTopic must give the right topics. A message with a wrong topic would drop
-// out of store sync.
+// out of store sync. Package test/compat has a wrapper that reads the message of each row with a topic.
 func TestTopicsOfOtherBackends(t *testing.T) {
 	swap := strings.NewReplacer("t1", "t2", "t2", "t1").Replace
 	for name, wrap := range map[string]func(archive.Backend) archive.Backend{
@@ -166,9 +150,13 @@ func TestTopicsOfOtherBackends(t *testing.T) {
 		},
 		// The first message has its true topic, and the stored names of the next two are topics that were asked for.
 		"swaps two names": func(b archive.Backend) archive.Backend { return renamer{b, swap, swap} },
-
-		"reads the messages of a topic":    treatingTopic(func(r *archive.Row) { r.Damaged = r.Message.ContentTopic == "" }),
-		"verifies the messages of a topic": treatingTopic(func(r *archive.Row) { r.Damaged = r.Message == nil }),
+		"hides the unverified messages of a topic": func(b archive.Backend) archive.Backend {
+			return selectWrapper{b, func(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+				rows, err := b.Select(ctx, s)
+				isUnverified := func(r archive.Row) bool { return r.Topic == "t1" && r.Message == nil }
+				return slices.DeleteFunc(rows, isUnverified), err
+			}}
+		},
 	} {
 		for _, n := range []int{1, 8, 17} {
 			t.Run(fmt.Sprint(name, "/", n), func(t *testing.T) {
@@ -181,6 +169,30 @@ func TestTopicsOfOtherBackends(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A wrapper may mark each row that has a topic but no message as damaged. TopicsOf must then give up
+// Selection.WithTopic at once, and not select ever larger pages in search of intact rows.
+func TestTopicScanEndsAtDamagedRow(t *testing.T) {
+	b := archive.NewMemory()
+	topics := topicNames(2)
+	keys, want := fillTopics(t, b, 600, topics) // a scan takes two pages
+	pages := 0
+	a := newArchive(t, selectWrapper{b, func(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+		if s.WithTopic {
+			pages++
+		}
+		rows, err := b.Select(ctx, s)
+		for i := range rows {
+			rows[i].Damaged = rows[i].Topic != "" && rows[i].Message == nil
+		}
+		return rows, err
+	}}, archive.Options{})
+	defer closeArchive(t, a)
+	requireTopics(t, a, keys, topics, want)
+	if pages != 1 {
+		t.Errorf("selected %d pages with WithTopic, want 1", pages)
 	}
 }
 
