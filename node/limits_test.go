@@ -16,10 +16,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	"github.com/multiformats/go-multiaddr"
 	"go.uber.org/goleak"
 
+	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/relay"
 )
@@ -149,6 +152,95 @@ func TestResourceLimitsAllowMaxConns(t *testing.T) {
 	}
 	_, err := m.OpenConnection(network.DirOutbound, false, multiaddr.StringCast(natV6))
 	check("dial of a full node", n, err)
+}
+
+// A builtinStream describes what go-libp2p asks of the resource manager for a stream of one of its own services.
+type builtinStream struct {
+	direction network.Direction
+	protocol  protocol.ID
+	service   string
+	memory    int // reserved bytes
+}
+
+var (
+	inboundPing      = builtinStream{network.DirInbound, ping.ID, ping.ServiceName, ping.PingSize}
+	inboundPush      = builtinStream{network.DirInbound, identify.IDPush, identify.ServiceName, 8 << 10}
+	inboundIdentify  = builtinStream{network.DirInbound, identify.ID, identify.ServiceName, 0}
+	outboundIdentify = builtinStream{network.DirOutbound, identify.ID, identify.ServiceName, 8 << 10}
+)
+
+// open opens such a stream with p, and leaves it open.
+func (b builtinStream) open(m network.ResourceManager, p peer.ID) error {
+	s, err := m.OpenStream(p, b.direction)
+	if err != nil {
+		return err
+	}
+	if err := s.SetProtocol(b.protocol); err != nil {
+		return err
+	}
+	if err := s.SetService(b.service); err != nil {
+		return err
+	}
+	return s.ReserveMemory(b.memory, network.ReservationPriorityAlways)
+}
+
+// After a stall, the pings and identify messages of all peers arrive together. js-waku hangs up if a ping is refused.
+func TestAllPeersMayPingAndIdentifyAtOnce(t *testing.T) {
+	const peers = 5000 // more than go-libp2p allows on any likely machine
+
+	m := managerOf(t, HostOptions(Options{MaxConns: peers / 2})) // MaxConns applies to each direction
+	for i := range peers {
+		for _, s := range []builtinStream{inboundPing, inboundPush, inboundIdentify, outboundIdentify} {
+			if err := s.open(m, peer.ID(fmt.Sprint(i))); err != nil {
+				t.Fatalf("%s stream of %s with peer %d: %v", s.direction, s.protocol, i, err)
+			}
+		}
+	}
+}
+
+// One peer must not be able to use up the streams that all peers share.
+func TestOnePeerHasFewPingAndIdentifyStreams(t *testing.T) {
+	for s, want := range map[builtinStream]int{inboundPing: 2, inboundPush: 16, inboundIdentify: 16} {
+		m := managerOf(t, HostOptions(Options{MaxConns: DefaultMaxConns}))
+		opened := 0
+		for opened <= want && s.open(m, "greedy") == nil {
+			opened++
+		}
+		if opened != want {
+			t.Errorf("%s: one peer opened %d streams, want %d", s.protocol, opened, want)
+		}
+		if err := s.open(m, "other"); err != nil {
+			t.Errorf("%s: stream of another peer: %v", s.protocol, err)
+		}
+	}
+}
+
+// Each protocol that a node answers must allow a stream for every peer. This test fails if the host gains a protocol
+// that has a lower limit of its own in go-libp2p, and is missing from builtinServices.
+func TestEveryProtocolAllowsMaxConns(t *testing.T) {
+	native := withDelivery(newShop(t))
+	native.Filter = new(filter.Options)
+	waku := wakuNodeOptions()
+	waku.Archive = "memory"
+	waku.Sync = true
+	for name, o := range map[string]Options{"msgpath": native, "waku": waku} {
+		t.Run(name, func(t *testing.T) {
+			o.MaxConns = MaxConnLimit // more than go-libp2p allows on any machine
+			h := run(t, o).host
+			for _, id := range h.Mux().Protocols() {
+				err := h.Network().ResourceManager().ViewProtocol(id, func(s network.ProtocolScope) error {
+					limit := s.(rcmgr.ResourceScopeLimiter).Limit()
+					if got := limit.GetStreamLimit(network.DirInbound); got < o.MaxConns {
+						t.Errorf("%s allows %d inbound streams, want at least %d", id, got, o.MaxConns)
+					}
+					return nil
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+	}
 }
 
 func TestQUICRetryThresholdScalesWithConnsPerIP(t *testing.T) {
