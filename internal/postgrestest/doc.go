@@ -6,4 +6,6 @@
 //
 // [Pooled] puts a PgBouncer in front of a database, on a loopback port and with the same password. It skips the test
 // if PgBouncer is not installed, or fails it if MSGPATH_REQUIRE_PGBOUNCER=1 is set.
+//
+// A [Meter] counts the rows and buffers that the server reads, so that a test can limit a cost without measuring time.
 package postgrestest
