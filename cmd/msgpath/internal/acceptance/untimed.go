@@ -14,7 +14,7 @@ import (
 )
 
 // UntimedName is the name of criterion 7. If it fails after an invalid timed run, its evidence has that run's cause.
-const UntimedName = "No stage writes to a shared message, and the untimed runs are valid and add no work"
+const UntimedName = "No stage writes to a shared message, and untimed runs are valid and add no work"
 
 // untimedOptions returns the options of criterion 7's runs. They are the runs of make lock, so they include what the
 // timed runs lack: Waku mode, light clients and a forwarding node. Shorter runs would not do, because work on a node's
