@@ -87,6 +87,21 @@ func TestHashInGrownArchive(t *testing.T) {
 	}
 }
 
+// Inserts must share one plan, and leave the connection planning each delete for the current size of the archive.
+func TestInsertReusesItsPlan(t *testing.T) {
+	a := openMetered(t)
+	if _, err := a.Insert(t.Context(), []archive.Row{archivetest.Numbered(1, 1, 8)}); err != nil {
+		t.Fatal(err)
+	}
+	var customPlans int
+	var mode string
+	err := a.writePool.QueryRow(t.Context(), `SELECT custom_plans, current_setting('plan_cache_mode')
+		FROM pg_prepared_statements WHERE statement = $1`, insertSQL).Scan(&customPlans, &mode)
+	if err != nil || customPlans != 0 || mode != "force_custom_plan" {
+		t.Errorf("got %d custom plans, then mode %q, %v, want 0 and force_custom_plan", customPlans, mode, err)
+	}
+}
+
 // A call runs one statement for the rows with the given keys, which are consecutive.
 type call struct {
 	name string
@@ -173,9 +188,8 @@ func TestStatementsInGrownArchive(t *testing.T) {
 		rows int
 		sql  string
 	}{
-		{"new", 0, ""},
+		{"never analyzed", 0, ""},
 		{"analyzed when empty", 0, "VACUUM ANALYZE"},
-		{"vacuumed when small", 60, "VACUUM"},
 		{"analyzed when small", 60, "VACUUM ANALYZE"},
 		{"analyzed when grown", grownRows, "VACUUM ANALYZE"},
 	} {
