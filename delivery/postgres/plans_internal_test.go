@@ -93,7 +93,8 @@ const (
 	leaseToken = 7
 
 	// growSQL stores the messages with the ids $1 to $2 in queue 1. A message's state is its id modulo states.
-	growSQL = `WITH m AS (SELECT id, sha256(int8send(id)) AS identity, id % 5 AS state FROM generate_series($1::bigint, $2) AS id),
+	growSQL = `WITH m AS (SELECT id, sha256(int8send(id)) AS identity, id % 5 AS state
+		FROM generate_series($1::bigint, $2) AS id),
 	messages AS (INSERT INTO delivery_messages (queue, id, at, identity, topic, data)
 		SELECT 1, id, now(), identity, 'orders', '' FROM m),
 	receipts AS (INSERT INTO delivery_receipts (queue, identity, tenant, fingerprint, id, at)
@@ -104,7 +105,8 @@ const (
 	completions AS (INSERT INTO delivery_completions (queue, ids) SELECT 1, ARRAY[id] FROM m WHERE state = 4)
 	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 1, 'failed', 'down' FROM m`
 
-	growQueuesSQL = `INSERT INTO delivery_queues (consumer, outgoing) SELECT n::text, FALSE FROM generate_series(1, 2000) AS n`
+	growQueuesSQL = `INSERT INTO delivery_queues (consumer, outgoing)
+		SELECT n::text, FALSE FROM generate_series(1, 2000) AS n`
 )
 
 // fill runs growSQL for the ids from first to last.
@@ -114,13 +116,15 @@ func (d meteredDatabase) fill(t *testing.T, first, last int64) {
 	must(t, err)
 }
 
-// A call runs the statements of one method for the messages ids, which are all in the same state.
+// A call runs the statements of one method for some messages, which are all in the same state.
 type call struct {
 	method  string
 	variant string
 	state   state
-	run     func(ctx context.Context, ids []int64) error
+	run     runFunc
 }
+
+type runFunc func(ctx context.Context, ids []int64) error
 
 func identityOf(id int64) delivery.Identity {
 	return sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(id)))
@@ -151,18 +155,18 @@ func keyedCopiesOf(ids []int64) []delivery.Entry {
 
 // calls returns a call for each statement that is about a few messages or one queue.
 func (d meteredDatabase) calls() []call {
-	inTx := func(write func(context.Context, pgx.Tx, []int64) error) func(context.Context, []int64) error {
+	inTx := func(write func(context.Context, pgx.Tx, []int64) error) runFunc {
 		return func(ctx context.Context, ids []int64) error {
 			return d.Transact(ctx, func(tx pgx.Tx) error { return write(ctx, tx, ids) })
 		}
 	}
-	put := func(entries func([]int64) []delivery.Entry) func(context.Context, []int64) error {
+	put := func(entries func([]int64) []delivery.Entry) runFunc {
 		return inTx(func(ctx context.Context, tx pgx.Tx, ids []int64) error {
 			_, err := d.Put(ctx, tx, 1, entries(ids))
 			return err
 		})
 	}
-	settle := func(o delivery.Outcome) func(context.Context, []int64) error {
+	settle := func(o delivery.Outcome) runFunc {
 		return inTx(func(ctx context.Context, tx pgx.Tx, ids []int64) error {
 			var outcomes []delivery.Outcome
 			for _, id := range ids {
@@ -172,13 +176,13 @@ func (d meteredDatabase) calls() []call {
 			return d.Settle(ctx, tx, leaseToken, outcomes)
 		})
 	}
-	change := func(method func(context.Context, int64, []int64, string) (int, error)) func(context.Context, []int64) error {
+	change := func(method func(context.Context, int64, []int64, string) (int, error)) runFunc {
 		return func(ctx context.Context, ids []int64) error {
 			_, err := method(ctx, 1, ids, "reason")
 			return err
 		}
 	}
-	stuck := func(dead bool) func(context.Context, []int64) error {
+	stuck := func(dead bool) runFunc {
 		return func(ctx context.Context, ids []int64) error {
 			_, err := d.Stuck(ctx, 1, dead, ids[0], len(ids))
 			return err
