@@ -38,7 +38,7 @@ type Counts struct {
 	Hashes        uint64 `json:"hashes"`        // message hashes
 	HashedBytes   uint64 `json:"hashedBytes"`   // bytes of the payload and meta fields that were hashed
 	IDHashes      uint64 `json:"idHashes"`      // computations of a gossipsub message id
-	IDHashedBytes uint64 `json:"idHashedBytes"` // bytes hashed for those ids, minus those of IDHashShared
+	IDHashedBytes uint64 `json:"idHashedBytes"` // bytes hashed for those ids, minus what IDHashShared subtracted
 	Encodes       uint64 `json:"encodes"`       // encodes to a wire message
 	EncodedBytes  uint64 `json:"encodedBytes"`
 	Copies        uint64 `json:"copies"` // copies of a payload made by the project's own code
