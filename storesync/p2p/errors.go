@@ -22,7 +22,7 @@ var (
 
 var (
 	errSessionTimeout = errors.New("session took too long")
-	errReplaced       = errors.New("session evicted to make room for another peer")
+	errEvicted        = errors.New("session evicted to make room for another peer")
 	errForeignTopic   = fmt.Errorf("%w: its topic is not compared", ErrRefused)
 	errUnasked        = fmt.Errorf("%w: unasked message", ErrFault)
 	errWrongMessage   = fmt.Errorf("%w: another message than was asked for", ErrFault)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A message is in flight if a session has asked for it and not received it yet. A session asks for further messages
-// while earlier ones are in flight, or each batch would cost a round trip.
+// A session asks for messages in batches, by sending their ids in a want frame. A message is in flight from then until
+// it is received. A session does not wait for one batch before it asks for the next, which would cost a round trip.
 const (
 	// maxInFlight limits the messages that a session has in flight. A session writes several want frames without
 	// reading in between, so all their ids must fit into the stream's flow-control window. We can rely on a window of
@@ -21,8 +21,8 @@ const (
 )
 
 // An inFlightLimit is how many messages a session may have in flight. It adapts to the speed of the store: if the
-// store is too slow, session.fetch discards the messages in flight and lowers the limit. All sessions share one limit,
-// so that a slow store does not cause such discards again in each session and for each offer frame.
+// store is too slow, session.fetch discards the messages in flight and lowers the limit. All sessions share one limit.
+// Otherwise a slow store would cause such discards again in each session, and for each list of ids that a peer offers.
 type inFlightLimit struct {
 	ceiling int
 
@@ -45,7 +45,7 @@ func (l *inFlightLimit) get() int {
 	return l.current
 }
 
-// shrink lowers the limit, because the store was too slow for a session that ran with usedLimit.
+// shrink lowers the limit after the store was too slow for a session. usedLimit is the limit that the session used.
 func (l *inFlightLimit) shrink(usedLimit int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,8 +17,14 @@ import (
 func TestTerms(t *testing.T) {
 	for _, want := range []terms{
 		defaultTerms(),
-		{version: version, hash: "blake3", frame: MinFrameBytes, message: 1, batch: 1, rounds: 1},
-		{version: version, hash: strings.Repeat("x", 100), from: 5, to: math.MaxInt64, frame: math.MaxInt32, message: 7, batch: 8, rounds: 9},
+		{
+			version: version, hash: "blake3",
+			maxFrameBytes: MinFrameBytes, maxMessageBytes: 1, maxBatchIDs: 1, maxRounds: 1,
+		},
+		{
+			version: version, hash: strings.Repeat("x", 100), from: 5, to: math.MaxInt64,
+			maxFrameBytes: math.MaxInt32, maxMessageBytes: 7, maxBatchIDs: 8, maxRounds: 9,
+		},
 	} {
 		if got, err := parseTerms(want.encode()); err != nil || got != want {
 			t.Errorf("%+v, %v, want %+v", got, err, want)

@@ -165,7 +165,7 @@ func TestHostileInitiator(t *testing.T) {
 	}{
 		"no hello":                    {func(w *wire) { _ = w.write(kindWant) }, true},
 		"range that ends first":       {func(w *wire) { b := defaultTerms(); b.from, b.to = 5, 4; _ = w.write(kindHello, b.encode()) }, true},
-		"frames too small":            {func(w *wire) { b := defaultTerms(); b.frame = 100; _ = w.write(kindHello, b.encode()) }, true},
+		"frames too small":            {func(w *wire) { b := defaultTerms(); b.maxFrameBytes = 100; _ = w.write(kindHello, b.encode()) }, true},
 		"another version":             {func(w *wire) { b := defaultTerms(); b.version = 9; _ = w.write(kindHello, b.encode()) }, false},
 		"a round after a want":        {func(w *wire) { greet(t, w); _ = w.write(kindWant); _ = w.write(kindReconcile, []byte{0x61}) }, true},
 		"half an id":                  {func(w *wire) { greet(t, w); _ = w.write(kindWant, make([]byte, 40)) }, true},
@@ -413,7 +413,7 @@ func TestSilentSessions(t *testing.T) {
 	if err := errors.Join(begin("busy", 0), begin("silent", idleTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	if err := begin("new", 0); err != nil || len(evicted) != 1 || !errors.Is(evicted["silent"], errReplaced) {
+	if err := begin("new", 0); err != nil || len(evicted) != 1 || !errors.Is(evicted["silent"], errEvicted) {
 		t.Errorf("beside a silent peer: %v, evicted %v", err, evicted)
 	}
 	if err := begin("newer", 0); err == nil || len(evicted) != 1 {
@@ -534,7 +534,7 @@ func TestServesNoLargerThanAsked(t *testing.T) {
 	b, h := start(t, newStore(m, numbered(1)), Options{}), newHostile(t)
 	w, _ := h.open(b)
 	mine := defaultTerms()
-	mine.message = 1000
+	mine.maxMessageBytes = 1000
 	_ = w.write(kindHello, mine.encode())
 	if _, err := w.expect(kindHello, maxHelloBytes); err != nil {
 		t.Fatal(err)

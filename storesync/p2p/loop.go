@@ -10,11 +10,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// maxStartupInterval caps the time between rounds until a round has had a successful session, so that a node that
-// was offline does not wait a whole Options.Interval for the messages that it missed.
+// maxStartupInterval caps the time between rounds, the periodic series of sessions (see runRound), until one of their
+// sessions has succeeded. So a node that was offline does not wait a whole Options.Interval for the missed messages.
 const maxStartupInterval = 10 * time.Second
 
-// watchConnections adds the connected peers to s.arrivals, and each peer that connects until stop is called.
+// watchConnections schedules a catch-up session, an extra session between rounds, with each peer that is connected
+// now or that connects before stop is called.
 func (s *Syncer) watchConnections() (stop func()) {
 	watcher := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) { s.arrivals.add(c.RemotePeer()) }}
 	s.host.Network().Notify(watcher)
@@ -70,7 +71,8 @@ func (s *Syncer) runCatchUps(ctx context.Context, deadline time.Time) {
 	}
 }
 
-// catchUp runs a session with a peer that has connected.
+// catchUp runs a session with a peer that has connected. It postpones the session if p is not among s.candidates, or
+// is shunned for breaking the protocol.
 func (s *Syncer) catchUp(ctx context.Context, p peer.ID) {
 	if !slices.Contains(s.candidates(), p) || s.roster.shunned(p) {
 		s.arrivals.postpone(p)
@@ -85,7 +87,7 @@ const maxSessionsPerRound = 16
 // once a session has succeeded with a peer that shares a topic, and no peer is worth another session (see
 // sessionResult.more). It alternates between peers, so that a slow peer does not take all the time.
 func (s *Syncer) runRound(ctx context.Context) (succeeded bool) {
-	hasMore := make(map[peer.ID]bool) // sessionResult.more of each peer's last session in this round
+	hasMore := make(map[peer.ID]bool) // for each peer tried in this round, whether another session is worthwhile
 	var last peer.ID
 	foundSharedTopic := false
 	for range maxSessionsPerRound {
@@ -124,10 +126,10 @@ func (s *Syncer) trySync(ctx context.Context, p peer.ID) (r sessionResult) {
 	}
 	report := se.report
 	r.succeeded = true
-	r.sharesTopic = !se.peerNamesTopics || len(se.view.topics) > 0
+	r.sharesTopic = !se.peerSendsTopics || len(se.view.topics) > 0
 	acceptedSome := report.Received > report.Refused+report.Failed
 	servedSomeAndHasMore := se.moreToServe && report.Served > 0
-	r.more = report.More && (acceptedSome || servedSomeAndHasMore || se.sweepAdvanced)
+	r.more = report.More && (acceptedSome || servedSomeAndHasMore || se.windowAdjusted)
 	if outcome(report, nil) == Completed {
 		r.syncedTo = se.to
 	}
@@ -163,6 +165,7 @@ func (s *Syncer) choosePeer(last peer.ID, hasMore map[peer.ID]bool) (p peer.ID, 
 	return p, true
 }
 
+// candidates returns the peers that Run may begin sessions with.
 func (s *Syncer) candidates() []peer.ID {
 	if s.opts.Peers != nil {
 		return slices.Clone(s.opts.Peers())

@@ -192,8 +192,8 @@ func TestOptionsValidate(t *testing.T) {
 			t.Errorf("no word of %q in:\n%v", want, err)
 		}
 	}
-	for side := range sides {
-		for outcome := range outcomes {
+	for side := range numSides {
+		for outcome := range numOutcomes {
 			if strings.Contains(side.String()+outcome.String(), "(") {
 				t.Errorf("%v %v has no name", side, outcome)
 			}

@@ -14,14 +14,14 @@ import (
 type pair struct {
 	t       *testing.T
 	now     time.Time
-	stores  [sides]*memStore
-	syncers [sides]*Syncer
+	stores  [numSides]*memStore
+	syncers [numSides]*Syncer
 }
 
 func newPair(t *testing.T, began, answered *memStore, o Options) *pair {
-	p := &pair{t: t, now: time.Now(), stores: [sides]*memStore{began, answered}}
+	p := &pair{t: t, now: time.Now(), stores: [numSides]*memStore{began, answered}}
 	o.Range, o.PeerRate, o.Now = time.Hour, 1000, func() time.Time { return p.now }
-	p.syncers = [sides]*Syncer{pipeSyncer(t, began, o), pipeSyncer(t, answered, o)}
+	p.syncers = [numSides]*Syncer{pipeSyncer(t, began, o), pipeSyncer(t, answered, o)}
 	return p
 }
 
@@ -72,7 +72,7 @@ func TestOldMessagesConverge(t *testing.T) {
 		},
 	}
 	for name, change := range changes {
-		for side := range sides {
+		for side := range numSides {
 			for _, differ := range []bool{false, true} {
 				t.Run(fmt.Sprint(name, ", ", side, ", differ ", differ), func(t *testing.T) {
 					p := newPair(t, storeOf(0, 40).join(topic), storeOf(30, 100).join(topic), Options{})
@@ -89,7 +89,7 @@ func TestOldMessagesConverge(t *testing.T) {
 					}
 					change(p, side)
 					p.sync()
-					var below [sides]int
+					var below [numSides]int
 					for i, s := range p.stores {
 						below[i] = s.set.Snapshot(0, numbered(refused).GetTimestamp()).Len()
 					}
@@ -105,7 +105,7 @@ func TestOldMessagesConverge(t *testing.T) {
 // Old messages that one side has refused are not fetched again when the refusals expire, even while retention deletes
 // the oldest messages. They are fetched again after that side calls Reconsider or restarts.
 func TestOldRefusedMessagesAreNotRefetched(t *testing.T) {
-	for refuser := range sides {
+	for refuser := range numSides {
 		for name, forgetRefusals := range map[string]func(p *pair){
 			"reconsiders": func(p *pair) { p.syncers[refuser].Reconsider() },
 			"restarts":    func(p *pair) { p.restart(refuser, p.stores[refuser]) },
@@ -163,7 +163,7 @@ func TestOldMessageIsCompared(t *testing.T) {
 
 // Even after maxFailures failures to store a message, the message is fetched again once the retry backoff has passed.
 func TestStoreRecovers(t *testing.T) {
-	for failing := range sides {
+	for failing := range numSides {
 		p := newPair(t, newStore().join(topic), newStore().join(topic), Options{Refusals: 5})
 		p.stores[1-failing].fill(topic, 0, 20)
 		p.stores[failing].accept = func(*message.Envelope) (bool, error) { return false, errDisk }
@@ -179,7 +179,7 @@ func TestStoreRecovers(t *testing.T) {
 
 // Even if the peer has failed maxFailures times to load a message, it is asked again once the retry backoff has passed.
 func TestPeerStoreRecovers(t *testing.T) {
-	for failing := range sides {
+	for failing := range numSides {
 		p := newPair(t, newStore().join(topic), newStore().join(topic), Options{Refusals: 5})
 		p.stores[failing].fill(topic, 0, 20).loadErr = errDisk
 		for range 2 * maxFailures {

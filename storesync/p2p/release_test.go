@@ -36,8 +36,8 @@ func TestBytesOfEarlierRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for side := range sides {
-		stores := [sides]*memStore{storeOf(0, 40), storeOf(2, 43)}
+	for side := range numSides {
+		stores := [numSides]*memStore{storeOf(0, 40), storeOf(2, 43)}
 		stores[side].join(topic)
 		if diff := cmp.Diff(string(want), sessionBytes(t, stores[Began], stores[Answered])); diff != "" {
 			t.Errorf("topics on the side that %v (-want +got):\n%s", side, diff)

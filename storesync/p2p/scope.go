@@ -23,7 +23,7 @@ func topicIDOf(topic string) topicID {
 	return topicID(sum[:])
 }
 
-// scope is the frame that follows a hello in protocol [TopicsID]. It says which topics the session compares. It also
+// scope is each side's second frame in protocol 2.0.0 ([TopicsID]). It says which topics the session compares. It also
 // carries a mark: a digest of the responder's messages below a timestamp, the cut. The initiator sends the mark back
 // in a later session, so that the responder can skip those messages if they have not changed.
 type scope struct {
@@ -101,35 +101,36 @@ func (s *Syncer) refreshStore(ctx context.Context) {
 	}
 }
 
-// initView sets s.storeTopics and s.view. If the peer does not send its topics, Store.Shown may restrict the view.
+// initView sets s.storeTopics and s.view. If the peer does not send its topics, the callback Store.Shown may choose
+// the topics of the view.
 func (s *session) initView() {
 	s.view = view{all: true}
 	if s.store.Topics == nil {
 		return
 	}
 	s.storeTopics = slices.Sorted(slices.Values(s.store.Topics()))
-	if s.peerNamesTopics {
+	if s.peerSendsTopics {
 		s.view = view{topics: s.storeTopics}
-	} else if s.store.Shown != nil && !s.roster.shouldCompareAll(s.peer) {
+	} else if s.store.Shown != nil && !s.roster.shouldCompareAllTopics(s.peer) {
 		s.view = view{topics: slices.Sorted(slices.Values(s.store.Shown(s.peer)))}
 	}
 }
 
 // countAlreadyStored counts a message that seemed to be missing on this side, but that the store has. This happens if
-// the peer holds messages on a topic that Store.Shown leaves out of the view. reconcile stops after Options.Ask missing
-// messages, and if all of those are false, every session stalls. At that count, later sessions with the peer therefore
-// compare the whole store.
+// both stores hold messages on a topic that Store.Shown leaves out of the view. A comparison stops once Options.Ask
+// messages seem to be missing. If the store has all of them, no session makes progress. So when the count reaches
+// Options.Ask, countAlreadyStored makes later sessions with the peer compare the whole store.
 func (s *session) countAlreadyStored() {
 	s.alreadyStored++
-	if s.alreadyStored == s.opts.Ask && !s.peerNamesTopics {
-		s.roster.setCompareAll(s.peer)
+	if s.alreadyStored == s.opts.Ask && !s.peerSendsTopics {
+		s.roster.setCompareAllTopics(s.peer)
 	}
 }
 
 // acceptsTopic reports whether messages on topic may go to the store in this session.
 func (s *session) acceptsTopic(topic string) bool {
 	topics := s.storeTopics
-	if s.peerNamesTopics {
+	if s.peerSendsTopics {
 		topics = s.view.topics
 	}
 	_, ok := slices.BinarySearch(topics, topic)

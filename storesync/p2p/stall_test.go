@@ -25,7 +25,7 @@ const (
 // stalledPair returns a pair whose side by stops fetching, and the log of that side. cause is the attribute of the
 // warning that counts the bad messages.
 func stalledPair(t *testing.T, by Side, cause string) (*pair, p2ptest.Log) {
-	var stores [sides]*memStore
+	var stores [numSides]*memStore
 	mine, theirs := newStore().join(topic), storeOf(numBad, numBad+numGood).join(topic)
 	stores[by], stores[1-by] = mine, theirs
 	for i := range numBad {
@@ -69,7 +69,7 @@ func stallWarnings(log p2ptest.Log) (warnings []map[string]string) {
 
 // The side that has stopped fetching names the peer and the cause, and does not repeat that for every session.
 func TestStallWarning(t *testing.T) {
-	for by, remote := range [sides]peer.ID{Began: "b", Answered: "a"} {
+	for by, remote := range [numSides]peer.ID{Began: "b", Answered: "a"} {
 		for _, cause := range []string{"rejected", "too_large", "failed"} {
 			t.Run(fmt.Sprint(Side(by), "/", cause), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestStallRemedies(t *testing.T) {
 			"too_large", func(o *Options) { o.Format.Limits.MaxSize = 2 * smallMessage }, numBad + numGood,
 		},
 	} {
-		for by := range sides {
+		for by := range numSides {
 			t.Run(fmt.Sprint(name, "/", by), func(t *testing.T) {
 				p, log := stalledPair(t, by, c.cause)
 				p.sync()
@@ -131,7 +131,7 @@ func TestStallRemedies(t *testing.T) {
 func TestNoStallWarning(t *testing.T) {
 	refusing := newStore().join(topic)
 	refusing.refuseFrom(0)
-	for name, stores := range map[string][sides]*memStore{
+	for name, stores := range map[string][numSides]*memStore{
 		"nothing is left": {refusing, storeOf(0, fewRefusals).join(topic)},
 		"sweep":           {newStore().join(topic), newStore().fill("other", 0, 5*fewRefusals)},
 	} {

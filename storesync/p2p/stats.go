@@ -11,12 +11,12 @@ type Side uint8
 const (
 	Began    Side = iota // this node began the session
 	Answered             // the peer began the session
-	sides
+	numSides
 )
 
 // String returns the side as a metric's label.
 func (s Side) String() string {
-	if s < sides {
+	if s < numSides {
 		return [...]string{"began", "answered"}[s]
 	}
 	return fmt.Sprintf("Side(%d)", uint8(s))
@@ -31,14 +31,14 @@ const (
 	Declined                 // one side declined the session
 	Faulted                  // the peer broke the protocol
 	Failed                   // the stream or this side's store failed, or time was up
-	outcomes
+	numOutcomes
 )
 
-var outcomeNames = [outcomes]string{"completed", "partial", "declined", "faulted", "failed"}
+var outcomeNames = [numOutcomes]string{"completed", "partial", "declined", "faulted", "failed"}
 
 // String returns the outcome as a metric's label.
 func (o Outcome) String() string {
-	if o < outcomes {
+	if o < numOutcomes {
 		return outcomeNames[o]
 	}
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
@@ -62,8 +62,8 @@ type Report struct {
 //
 //	Received = Synced + Refused + Failed + Pending
 type Stats struct {
-	Sessions [sides][outcomes]uint64 // ended sessions, by Side and Outcome
-	Running  int                     // running sessions
+	Sessions [numSides][numOutcomes]uint64 // ended sessions, by Side and Outcome
+	Running  int                           // running sessions
 
 	Rounds            uint64 // Negentropy round trips in sessions that this side began
 	BytesIn, BytesOut uint64 // traffic on the protocol's streams
@@ -78,8 +78,9 @@ type Stats struct {
 	Unwanted uint64 // messages that arrived without being asked for; each ended its session
 }
 
+// tallies holds the counters that Stats reports.
 type tallies struct {
-	sessions                                                    [sides][outcomes]atomic.Uint64
+	sessions                                                    [numSides][numOutcomes]atomic.Uint64
 	rounds, bytesIn, bytesOut                                   atomic.Uint64
 	received, synced, refused, failed, absent, served, unwanted atomic.Uint64
 }

@@ -15,9 +15,9 @@ import (
 // wanted messages, whichever side initiates, and must not refetch the refused ones afterwards.
 func TestSweep(t *testing.T) {
 	const messages, every = 2000, 20
-	for by := range sides {
+	for by := range numSides {
 		t.Run(fmt.Sprint(by), func(t *testing.T) {
-			var stores [sides]*memStore
+			var stores [numSides]*memStore
 			mine, old := newStore().join("both"), newStore()
 			for i := range messages {
 				if old.put(numberedOn("other", i)); i%every == 0 {

@@ -65,9 +65,9 @@ func TestFrameLimit(t *testing.T) {
 	for _, empty := range []Side{Began, Answered} {
 		for _, small := range []Side{Began, Answered} {
 			t.Run(fmt.Sprint(empty, " empty, ", small, " limited"), func(t *testing.T) {
-				stores := [sides]*memStore{storeOf(0, 5000), storeOf(0, 5000)}
+				stores := [numSides]*memStore{storeOf(0, 5000), storeOf(0, 5000)}
 				stores[empty] = newStore()
-				var o [sides]Options
+				var o [numSides]Options
 				o[small].FrameBytes = MinFrameBytes
 				ctx, cancel := context.WithTimeout(p2ptest.Deadline(t), time.Hour)
 				defer cancel()
@@ -100,11 +100,11 @@ type sideResult struct {
 func syncOverPipe(ctx context.Context, a, b *Syncer, change func([]byte) []byte, changedSide Side) (began, answered sideResult, rec *recorder) {
 	rec = new(recorder)
 	near, far := pipeOver(slowlink.Link{})
-	ends := [sides]recordedConn{{near, Began, rec, nil}, {far, Answered, rec, nil}}
+	ends := [numSides]recordedConn{{near, Began, rec, nil}, {far, Answered, rec, nil}}
 	ends[changedSide].change = change
 	namesTopics := a.store.Topics != nil && b.store.Topics != nil
-	sa := &session{Syncer: a, peer: "b", peerNamesTopics: namesTopics}
-	sb := &session{Syncer: b, peer: "a", peerNamesTopics: namesTopics}
+	sa := &session{Syncer: a, peer: "b", peerSendsTopics: namesTopics}
+	sb := &session{Syncer: b, peer: "a", peerSendsTopics: namesTopics}
 	var talking sync.WaitGroup
 	talking.Go(func() { began.err = sa.runProtocol(ctx, ends[Began], Began); near.Close() })
 	talking.Go(func() { answered.err = sb.runProtocol(ctx, ends[Answered], Answered); far.Close() })
@@ -162,7 +162,7 @@ func (r *recorder) text(t *testing.T) *bytes.Buffer {
 // frames calls visit for each recorded frame. Both sides write at once during a transfer, so a frame may span turns.
 func (r *recorder) frames(t *testing.T, visit func(Side, kind, []byte)) {
 	t.Helper()
-	var unread [sides][]byte
+	var unread [numSides][]byte
 	for _, turn := range r.turns {
 		rest := append(unread[turn.by], turn.bytes...)
 		for {

@@ -22,7 +22,7 @@ var farLink = slowlink.Link{Delay: 150 * time.Millisecond, BitsPerSecond: 50_000
 // startUnequal starts an initiator and a responder. The side given by empty starts without messages; the other gets the
 // given number, with 100-byte payloads.
 func startUnequal(t testing.TB, messages int, empty Side, answering Options) (began, answered *node) {
-	stores := [sides]*memStore{newStore(), newStore()}
+	stores := [numSides]*memStore{newStore(), newStore()}
 	for i := range messages {
 		m := numbered(i)
 		m.Payload = fmt.Appendf(nil, "%100d", i)
@@ -60,7 +60,7 @@ func TestSlowStore(t *testing.T) {
 	for _, empty := range []Side{Began, Answered} {
 		for _, slow := range []Side{Began, Answered} {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				stores := [sides]*memStore{newStore(), newStore()}
+				stores := [numSides]*memStore{newStore(), newStore()}
 				stores[1-empty].fill(topic, 0, 200)
 				stores[slow].onQuery = func() { time.Sleep(500 * time.Millisecond) }
 				a, b := start(t, stores[Began], Options{}), start(t, stores[Answered], Options{})
@@ -82,7 +82,7 @@ func TestSlowAccept(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				a, b := startUnequal(t, messages, empty, Options{})
-				slow := [sides]*node{Began: a, Answered: b}[empty]
+				slow := [numSides]*node{Began: a, Answered: b}[empty]
 				slow.accept = func(*message.Envelope) (commit bool, err error) {
 					time.Sleep(200 * time.Millisecond)
 					return true, nil
