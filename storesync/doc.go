@@ -2,7 +2,7 @@
 // and package storesync/p2p fetches the missing messages; both have examples.
 //
 // A [Set] has the keys of one store's messages, ordered by timestamp and hash, and their pubsub
-// topics. A node uses [Set.Add] as a relay.Stage, a function that it calls with a message once it is stored.
+// topics. A node uses [Set.Add] as a relay.Stage: a callback that the relay calls with a message after storing it.
 // Inserting or deleting a key twice is no error, so two callers may both report the same message.
 //
 // A [Snapshot] is a view of a set at one moment, limited to a time range and optionally to some topics.

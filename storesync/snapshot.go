@@ -18,11 +18,14 @@ var _ negentropy.Set = (*Snapshot)(nil)
 // keys of one topic, and at most O(t log² n) for t topics, where n is the size of the whole set.
 // Deleted keys take memory while a snapshot with them is in use.
 type Snapshot struct {
-	trees      []tree // one for each topic that has a key in the time range
-	start, end cut    // the positions in the trees at which the time range starts and ends
+	trees []tree // one for each topic that has a key in the time range
+
+	// start and end bound the time range. A cut is a position in the merged order of all trees: for each tree,
+	// its ranks field says how many keys lie below that position.
+	start, end cut
 
 	mu         sync.Mutex
-	recentCuts []cut // ring buffer that cacheCut fills
+	recentCuts []cut // cache of recently computed cuts; a ring buffer
 	oldestCut  int   // index of the entry of recentCuts to overwrite next
 
 	backing struct { // initial storage, so that a snapshot of one tree allocates no slices

@@ -28,7 +28,7 @@ type tree struct {
 
 	numKeys  int            // number of keys in the whole subtree
 	sum      negentropy.Sum // sum of the hashes of those keys
-	version  uint64         // version of the set that allocated the slice; 0 if there is no slice yet
+	version  uint64         // the Set's version when keys or children was allocated; 0 before that
 	keys     []message.Key  // only in a leaf
 	children []tree         // only in a branch, which has at least one child and no empty child
 }

@@ -17,8 +17,8 @@ var (
 // MinFrameBytes is the smallest valid Limits.FrameBytes other than 0.
 const MinFrameBytes = 4096
 
-// Limits bound one session. The zero value means the defaults. If two sets have more differences
-// than the limits allow, reconcile them in several time ranges.
+// Limits bound one session. A field left at zero gets the default that follows "0:" in its comment. If two sets have
+// more differences than the limits allow, reconcile them in several time ranges.
 type Limits struct {
 	FrameBytes     int // largest frame that this side makes; 0: no limit, else at least MinFrameBytes
 	PeerFrameBytes int // largest frame accepted from the peer; 0: 16 MiB

@@ -175,7 +175,7 @@ func (r *reader) readIDList() ([]byte, error) {
 	return r.readBytes("ids", n*uint64(idSize))
 }
 
-// readBytes returns the next n bytes as a slice of the frame. what names them in an error.
+// readBytes returns the next n bytes as a slice of the frame. The parameter what is their name in an error.
 func (r *reader) readBytes(what string, n uint64) ([]byte, error) {
 	if n > uint64(len(r.frame)-r.off) {
 		return nil, malformed(r.off, "%s: %d bytes wanted, %d left", what, n, len(r.frame)-r.off)
@@ -185,7 +185,7 @@ func (r *reader) readBytes(what string, n uint64) ([]byte, error) {
 	return b, nil
 }
 
-// readVarint reads a number in the format of appendVarint. what names the number in an error.
+// readVarint reads a number in the format of appendVarint. The parameter what is its name in an error.
 func (r *reader) readVarint(what string) (uint64, error) {
 	var n uint64
 	for i, c := range r.frame[r.off:] {
