@@ -16,7 +16,7 @@ func expectStatus(t *testing.T, l *ledger, p peer.ID, h message.Hash, want statu
 }
 
 // A claim reserves a message for the session that asked for it. Until the message arrives, only that session can
-// release the claim. Afterwards the claim lasts until the store reports a result, which calls ledger.resolve.
+// release the claim. Afterwards the claim lasts until the store reports a result, which calls ledger.removeClaim.
 func TestClaims(t *testing.T) {
 	l := newLedger(Options{}.withDefaults())
 	owner, other := new(Report), new(Report)
@@ -26,7 +26,7 @@ func TestClaims(t *testing.T) {
 			t.Fatal("nothing can be claimed")
 		}
 	}
-	if l.resolve(first) != nil { // the same message came by gossip, and was stored
+	if l.removeClaim(first) != nil { // the same message came by gossip, and was stored
 		t.Error("a claim was settled before the message came")
 	}
 	l.markReceived(first)
@@ -36,7 +36,7 @@ func TestClaims(t *testing.T) {
 	l.release(owner, []message.Hash{first, second})
 	expectStatus(t, l, "b", first, pending)
 	expectStatus(t, l, "b", second, wanted)
-	if l.resolve(first) == nil {
+	if l.removeClaim(first) == nil {
 		t.Error("an accepted message was not settled")
 	}
 	expectStatus(t, l, "b", first, wanted)

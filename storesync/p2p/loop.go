@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// maxStartupInterval caps the time between rounds, the periodic series of sessions (see runRound), until one of their
-// sessions has succeeded. So a node that was offline does not wait a whole Options.Interval for the missed messages.
+// maxStartupInterval caps the time between rounds until a session of a round has succeeded. So a node that was offline
+// does not wait a whole Options.Interval for the missed messages. A round is a series of sessions; see runRound.
 const maxStartupInterval = 10 * time.Second
 
 // watchConnections schedules a catch-up session, an extra session between rounds, with each peer that is connected

@@ -24,8 +24,8 @@ func topicIDOf(topic string) topicID {
 }
 
 // scope is each side's second frame in protocol 2.0.0 ([TopicsID]). It says which topics the session compares. It also
-// carries a mark: a digest of the responder's messages below a timestamp, the cut. The initiator sends the mark back
-// in a later session, so that the responder can skip those messages if they have not changed.
+// carries a mark: a digest of the responder's messages between two timestamps, the floor and the cut. The initiator
+// sends the mark back in a later session, so that the responder can skip those messages if they have not changed.
 type scope struct {
 	cut    int64     // where the initiator wants the responder's new mark to end; 0 in the responder's scope
 	mark   mark      // the initiator sends back an earlier mark, and the responder sends a new one
