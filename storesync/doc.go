@@ -2,7 +2,7 @@
 // and package storesync/p2p fetches the missing messages; both have examples.
 //
 // A [Set] has the keys of one store's messages, ordered by timestamp and hash, and their pubsub
-// topics. A node uses [Set.Add] as a relay.Stage: a callback that the relay calls with a message after storing it.
+// topics. A node uses [Set.Add] as a relay.Stage: a callback that gets a message once the message is stored.
 // Inserting or deleting a key twice is no error, so two callers may both report the same message.
 //
 // A [Snapshot] is a view of a set at one moment, limited to a time range and optionally to some topics.

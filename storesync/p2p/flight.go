@@ -6,7 +6,7 @@ import (
 )
 
 // A session asks for messages in batches, by sending their ids in a want frame. A message is in flight from then until
-// it is received. A session does not wait for one batch before it asks for the next, which would cost a round trip.
+// it is received. A session asks for further batches while earlier ones are in flight, or each would cost a round trip.
 const (
 	// maxInFlight limits the messages that a session has in flight. A session writes several want frames without
 	// reading in between, so all their ids must fit into the stream's flow-control window. We can rely on a window of

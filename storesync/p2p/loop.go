@@ -129,7 +129,7 @@ func (s *Syncer) trySync(ctx context.Context, p peer.ID) (r sessionResult) {
 	r.sharesTopic = !se.peerSendsTopics || len(se.view.topics) > 0
 	acceptedSome := report.Received > report.Refused+report.Failed
 	servedSomeAndHasMore := se.moreToServe && report.Served > 0
-	r.more = report.More && (acceptedSome || servedSomeAndHasMore || se.windowAdjusted)
+	r.more = report.More && (acceptedSome || servedSomeAndHasMore || se.sweepAdvanced)
 	if outcome(report, nil) == Completed {
 		r.syncedTo = se.to
 	}
