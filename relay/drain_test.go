@@ -27,7 +27,7 @@ func TestCloseWaitsForSlowPeer(t *testing.T) {
 	markHeavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const rate = 400
-		messages := rate * int(peerio.LeastReadTime.Seconds()+1)
+		messages := rate * int(peerio.MinReadTimeout.Seconds()+1)
 		a, b := pair(t, Options{}, Options{PeerRate: rate})
 		a.burst(0, messages, 8)
 		a.closeAndCheck()

@@ -254,7 +254,9 @@ func addStuckPeer(t *testing.T, n *node) *stuckPeer {
 	})
 	s.rawPeer = dialFrom(t, h, n, pubsub.GossipSubID_v11)
 	s.graft(topicA)
-	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.gossip.ListPeers(topicA), h.ID()) && n.streams.Serves(h.ID()) })
+	p2ptest.Poll(t, "the subscriber", func() bool {
+		return slices.Contains(n.gossip.ListPeers(topicA), h.ID()) && n.streams.HasOutboundStream(h.ID())
+	})
 	return s
 }
 

@@ -119,7 +119,7 @@ func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label
 	if f == nil || len(m.Seqno) != peerio.LabelBytes {
 		return 0
 	}
-	if f.streams.Labelled(from) {
+	if f.streams.UsesLabels(from) {
 		label = trees.Label(binary.BigEndian.Uint64(m.Seqno))
 	}
 	m.Seqno = nil
@@ -189,7 +189,7 @@ func (f *forest) readControl(from peer.ID, field []byte, joined func(topic strin
 		f.step(func(now time.Duration) []trees.Control {
 			// Check under the lock. Otherwise an IDONTWANT from a peer that has just been removed could still
 			// change a tree.
-			if f.streams.Labelled(from) {
+			if f.streams.UsesLabels(from) {
 				takeControl(f.router, now, trees.Peer(from), c, joined)
 			}
 			return nil

@@ -105,7 +105,7 @@ func sameIdentity(t *testing.T, h host.Host) host.Host {
 	return again
 }
 
-// A node sends its greeting (the RPC with its subscriptions) only after gossipsub has added the peer (Host.Admit).
+// A node sends its greeting (the RPC with its subscriptions) only after gossipsub has added the peer (Host.NotePeerAdded).
 // Otherwise the peer could answer before gossipsub is able to penalise it.
 func TestGreetingFollowsAdmission(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestGreetingFollowsAdmission(t *testing.T) {
 		other := p2ptest.Host(t)
 		h := peerio.New(p2ptest.Host(t), peerio.Options{
 			WriteLimit: 1 << 20, QueueMessages: 1000, QueueBytes: 1 << 20, MaxWait: time.Minute, MaxStall: time.Minute,
-			Greeting: func(peer.ID, peerio.Occasion) *pubsubpb.RPC {
+			Greeting: func(peer.ID, peerio.GreetingParams) *pubsubpb.RPC {
 				return &pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: new(topicA)}}}
 			},
 		})
@@ -132,7 +132,7 @@ func TestGreetingFollowsAdmission(t *testing.T) {
 		if <-time.After(time.Second); greeted.Load() {
 			t.Error("the peer was greeted before its admission")
 		}
-		h.Admit(other.ID())
+		h.NotePeerAdded(other.ID())
 		p2ptest.Poll(t, "the greeting", greeted.Load)
 	})
 }

@@ -90,12 +90,12 @@ func (m *mesh) wait(ctx context.Context, n int, left <-chan struct{}) error {
 // sweepMeshes removes from all meshes the peers that have no stream in either direction. gossipsub does so only for a
 // peer to which it had an outbound stream. sweepMeshes must be called in gossipsub's event loop.
 func (r *Relay) sweepMeshes() {
-	if !r.streams.Departures.Load() || !r.streams.Departures.Swap(false) {
+	if !r.streams.PeerMayHaveLeft.Load() || !r.streams.PeerMayHaveLeft.Swap(false) {
 		return
 	}
 	for _, t := range r.joinedTopics() {
 		for _, p := range t.mesh.members() {
-			if !r.streams.Hears(p) && !r.streams.Serves(p) {
+			if !r.streams.HasInboundStream(p) && !r.streams.HasOutboundStream(p) {
 				r.router.OnClosedOutboundStream(p)
 			}
 		}

@@ -7,18 +7,18 @@ import (
 
 // These durations limit how long Drain waits for the peers.
 const (
-	DrainTime = 13 * time.Second // for all peers together
+	DrainTimeout = 13 * time.Second // for all peers together
 
 	// Drain cannot tell a peer that reads slowly from a dead one. So after its last write to a peer, it waits for up to
-	// LeastReadTime, plus readTimePerMessage for each message that the peer may not have read.
-	LeastReadTime      = 3 * time.Second
+	// MinReadTimeout, plus readTimePerMessage for each message that the peer may not have read.
+	MinReadTimeout     = 3 * time.Second
 	readTimePerMessage = 5 * time.Millisecond
 )
 
 // Drain writes what is queued for the peers, closes the streams to them, and waits until the peers have read to the
 // end, because closing a connection loses what it still has to send. Nothing is sent afterwards.
 func (h *Host) Drain() {
-	ctx, cancel := context.WithTimeout(h.ctx, DrainTime)
+	ctx, cancel := context.WithTimeout(h.ctx, DrainTimeout)
 	defer cancel()
 	h.mu.Lock()
 	h.draining = true
@@ -44,7 +44,7 @@ func (l *link) waitUntilRead(ctx context.Context) (unread int) {
 	for l.ctx.Err() == nil {
 		l.mu.Lock()
 		unread = l.unreadAt(time.Now())
-		left := time.Until(l.lastProgress) + LeastReadTime + time.Duration(unread)*readTimePerMessage
+		left := time.Until(l.lastProgress) + MinReadTimeout + time.Duration(unread)*readTimePerMessage
 		l.mu.Unlock()
 		if left <= 0 || ctx.Err() != nil {
 			return unread

@@ -16,7 +16,7 @@ func (c *datedConn) Stat() network.ConnStats {
 	return network.ConnStats{Stats: network.Stats{Opened: c.opened}}
 }
 
-// Each stream begins with a greeting RPC. Its Occasion.NewConn, which means that the peer may have restarted, is set
+// Each stream begins with a greeting RPC. Its GreetingParams.NewConn, which means that the peer may have restarted, is set
 // only for the first stream of a new connection.
 func TestWhichConnectionIsNew(t *testing.T) {
 	openedAt := func(second int64) *datedConn { return &datedConn{opened: time.Unix(second, 0)} }
@@ -35,8 +35,8 @@ func TestWhichConnectionIsNew(t *testing.T) {
 		{"another in the same tick of the clock", openedAt(3), true},
 	} {
 		l.greetOn(step.conn)
-		l.greet(Occasion{Since: farFuture}) // as if the peer opened a stream before the greeting is written
-		want := Occasion{Since: step.conn.opened, NewConn: step.isNew}
+		l.greet(GreetingParams{Since: farFuture}) // as if the peer opened a stream before the greeting is written
+		want := GreetingParams{Since: step.conn.opened, NewConn: step.isNew}
 		if b, _, _ := l.take(); b.greeting != want {
 			t.Errorf("%s: %+v, want %+v", step.name, b.greeting, want)
 		}

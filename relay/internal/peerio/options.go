@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// Options are the limits and callbacks of a Host. Only Paced and Labelled may be zero.
+// Options are the limits and callbacks of a Host. Only PaceAnswers and LabelProtocol may be zero.
 type Options struct {
 	ReadLimit  int // maximum size of an RPC from a peer, in bytes
 	WriteLimit int // maximum size of an RPC to a peer; the caller must check RPCs with messages itself
@@ -22,35 +22,35 @@ type Options struct {
 	// MaxStall is how long writes to a stream may make no progress before the stream is reset. Without this limit, a
 	// suspended peer that wakes up would read messages that have left every seen cache, and forward them as new.
 	MaxStall time.Duration
-	// Promise is how far the queue for a peer may be behind before IHAVEs to that peer are dropped. An IHAVE promises
+	// MaxIHaveLag is how far the queue for a peer may be behind before IHAVEs to that peer are dropped. An IHAVE promises
 	// that a request for the message is answered soon.
-	Promise time.Duration
-	// Paced inserts short pauses into the answer to an IWANT for many messages.
-	Paced bool
+	MaxIHaveLag time.Duration
+	// PaceAnswers inserts short pauses into the answer to an IWANT for many messages.
+	PaceAnswers bool
 
-	// Labelled is the only protocol on which messages are written with their seqno, the label of package trees.
-	Labelled protocol.ID
+	// LabelProtocol is the only protocol on which messages are written with their seqno, the label of package trees.
+	LabelProtocol protocol.ID
 
 	// Accept is called for each stream from a peer, and may refuse it.
 	Accept func(network.Conn) (r Reader, ok bool)
 	// Greeting returns the RPC that brings a peer up to date on this node, such as on its subscriptions. A greeting
 	// begins each stream to the peer, and so makes up for control messages that were lost with an earlier stream. A
 	// greeting is also sent when the peer opens a stream to this node.
-	Greeting func(to peer.ID, o Occasion) *pb.RPC
+	Greeting func(to peer.ID, o GreetingParams) *pb.RPC
 	// Count is called for each [Step] that a message takes on its way to a peer. It must not block or call the Host.
 	Count func(to peer.ID, m *pb.Message, s Step)
 
 	Logger *slog.Logger
 }
 
-// An Occasion tells Options.Greeting what the peer may have missed.
-type Occasion struct {
+// An GreetingParams tells Options.Greeting what the peer may have missed.
+type GreetingParams struct {
 	Since   time.Time // the greeting should announce (IHAVE) the messages from this time on; never zero
 	NewConn bool      // the greeting is the first on a new connection, so the peer may have restarted
 }
 
-// isDue reports whether o asks for a greeting. The zero Occasion does not.
-func (o Occasion) isDue() bool { return !o.Since.IsZero() }
+// isDue reports whether o asks for a greeting. The zero GreetingParams does not.
+func (o GreetingParams) isDue() bool { return !o.Since.IsZero() }
 
 // A Step is what has happened to a message on its way to one peer. The message is either Refused, or it is Queued
 // and later Written, Lost or Left.

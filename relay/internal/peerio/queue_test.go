@@ -36,10 +36,10 @@ type testQueue struct {
 func newTestQueue() *testQueue {
 	q := new(testQueue)
 	q.queue = newQueue(&Options{
-		WriteLimit: 1 << 20, QueueMessages: 10_000, QueueBytes: 100 << 20, MaxWait: maxWait, Promise: 2 * time.Second,
+		WriteLimit: 1 << 20, QueueMessages: 10_000, QueueBytes: 100 << 20, MaxWait: maxWait, MaxIHaveLag: 2 * time.Second,
 		Logger: slog.New(slog.DiscardHandler),
 		Count:  func(_ peer.ID, _ *pb.Message, s Step) { q.steps[s].Add(1) },
-		Greeting: func(peer.ID, Occasion) *pb.RPC {
+		Greeting: func(peer.ID, GreetingParams) *pb.RPC {
 			return &pb.RPC{Subscriptions: []*pb.RPC_SubOpts{{Topicid: proto.String("greeting")}}}
 		},
 	}, "peer")
@@ -114,7 +114,7 @@ func TestControlOvertakesQueuedMessages(t *testing.T) {
 		q.send(0, 3, 20_000)
 		synctest.Wait()
 		q.push(graft())
-		q.greet(Occasion{Since: time.Now()})
+		q.greet(GreetingParams{Since: time.Now()})
 		var got []string
 		for range 5 {
 			kind, _, _ := strings.Cut(entriesOf(peer.next())[0], " ")
@@ -226,7 +226,7 @@ func TestWriteFails(t *testing.T) {
 		}
 		q.send(0, 3, 20_000)
 		fail(q.onPipe(t))
-		q.greet(Occasion{Since: time.Now()})
+		q.greet(GreetingParams{Since: time.Now()})
 		second := q.onPipe(t)
 		if greeting, again := second.next(), second.next(); len(greeting.GetSubscriptions()) != 1 || numberOf(again) != 0 {
 			t.Errorf("the second stream begins with %v and message %d", greeting, numberOf(again))
