@@ -35,14 +35,14 @@ func withTreesProtocol(network *rules) pubsub.Option {
 // heartbeat, because a message may enter it just before a heartbeat.
 func withLongerHistory(o Options) pubsub.Option {
 	params := o.Network.rules().meshParams(o)
-	beats := (o.maxWait() + trees.MaxRepair + params.HeartbeatInterval - 1) / params.HeartbeatInterval
+	beats := (o.maxWait() + trees.MaxRepairDelay + params.HeartbeatInterval - 1) / params.HeartbeatInterval
 	params.HistoryLength = max(params.HistoryLength, 1+int(beats))
 	return pubsub.WithGossipSubParams(params)
 }
 
 // lingerTimeout is how long a stopping node waits for peers to request a message of which they got only an IHAVE. It
 // allows a second for the round trip of IHAVE and IWANT.
-const lingerTimeout = trees.MaxRepair + time.Second
+const lingerTimeout = trees.MaxRepairDelay + time.Second
 
 // A forest connects a trees.Router to the relay, for RoutingTrees. The Router keeps one forwarding tree for each
 // publisher, and a label in each message names its tree. The forest gives the Router the tracer's events and the time,
@@ -79,7 +79,7 @@ func (f *forest) step(call func(now time.Duration) []trees.Control) {
 	for _, c := range call(now) {
 		f.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: controlMessage(c)})
 	}
-	if due := f.router.Due(); due != f.timerDue {
+	if due := f.router.NextTick(); due != f.timerDue {
 		f.timerDue = due
 		if due == trees.Never {
 			f.timer.Stop()
@@ -172,7 +172,7 @@ func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 			linked = true
 			return nil
 		}
-		if haves := f.router.Along(now, trees.Peer(to)); haves != nil {
+		if haves := f.router.Piggyback(now, trees.Peer(to)); haves != nil {
 			rpc = &pubsubpb.RPC{Publish: rpc.Publish, Control: controlMessage(haves...)}
 		}
 		linked = f.streams.Send(to, rpc)
@@ -223,18 +223,18 @@ func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubp
 		if !joined(have.GetTopicID()) {
 			return true
 		}
-		have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool { return r.Announced(now, from, id) })
+		have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool { return r.ReceivedHave(now, from, id) })
 		return len(have.MessageIDs) == 0
 	})
 	for _, duplicates := range c.Idontwant {
 		for _, id := range duplicates.GetMessageIDs() {
-			r.Closed(from, id)
+			r.ReceivedClose(from, id)
 		}
 	}
 	c.Idontwant = nil
 	for _, want := range c.Iwant {
 		for _, id := range want.GetMessageIDs() {
-			r.Asked(from, id)
+			r.ReceivedWant(from, id)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func TestTreesSendOneCopy(t *testing.T) {
 func TestTreesRepair(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		first, _, _, last := diamond(t, Options{Path: PathZerocopy}, ignoreAfterFirst())
-		if took := deliveryTime(t, first, last, 1); took <= 7*hopDelay || took > 7*hopDelay+trees.MaxRepair {
+		if took := deliveryTime(t, first, last, 1); took <= 7*hopDelay || took > 7*hopDelay+trees.MaxRepairDelay {
 			t.Errorf("the repair took %v", took)
 		}
 		if took := deliveryTime(t, first, last, 2); took > 3*hopDelay {
@@ -146,7 +146,7 @@ func TestTreesReplacedStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := startWithholding(t)
 		other.expectRPCs("have")
-		time.Sleep(n.opts.maxWait() - trees.MaxRepair - hopDelay)
+		time.Sleep(n.opts.maxWait() - trees.MaxRepairDelay - hopDelay)
 		other.rawPeer = dialFrom(t, other.host, n, protocolTrees)
 		other.subscribe(topicA)
 		other.expectRPCs("have")
@@ -176,7 +176,7 @@ func TestTreesWaitForLateIWantAtStop(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, parent, other, request := startWithholding(t)
 		go n.Close()
-		time.Sleep(trees.MaxRepair / 2)
+		time.Sleep(trees.MaxRepairDelay / 2)
 		parent.sendLabelled(samples(t, 2, 3, 100)[0], firstLabel)
 		other.expectRPCs("have, message label 1")
 		other.control(request)
@@ -192,9 +192,9 @@ func TestTreesPiggybackIHaves(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		_, parent, other, _ := startWithholding(t)
 		data := samples(t, 2, 4, 100)
-		time.Sleep(trees.MaxRepair / 10) // an idle node sends its first IHAVE early, and delays the next
+		time.Sleep(trees.MaxRepairDelay / 10) // an idle node sends its first IHAVE early, and delays the next
 		parent.sendLabelled(data[0], firstLabel)
-		time.Sleep(trees.MaxRepair / 4)
+		time.Sleep(trees.MaxRepairDelay / 4)
 		before := len(other.rpcs)
 		parent.sendLabelled(data[1], firstLabel+1)
 		time.Sleep(hopDelay)
@@ -247,7 +247,7 @@ func FuzzTreesControl(f *testing.F) {
 		}
 		left := passedOn.Control
 		handled := announced(left)
-		maps.Copy(handled, requestedIDs(router.Tick(trees.MaxRepair)))
+		maps.Copy(handled, requestedIDs(router.Tick(trees.MaxRepairDelay)))
 		if want := announced(sent); !maps.Equal(handled, want) {
 			t.Errorf("asked for or left to gossipsub: %v, want %v", handled, want)
 		}
@@ -300,11 +300,11 @@ func (l *listener) sendLabelled(data []byte, label uint64) {
 
 func (l *listener) control(c *pubsubpb.ControlMessage) { l.write(&pubsubpb.RPC{Control: c}) }
 
-// expectRPCs waits for trees.MaxRepair, and compares the RPCs that l has not read yet with want. In want, "message" is
+// expectRPCs waits for trees.MaxRepairDelay, and compares the RPCs that l has not read yet with want. In want, "message" is
 // followed by the message's label, if any. "have" is an IHAVE, "want" an IWANT, and "close" an IDONTWANT.
 func (l *listener) expectRPCs(want string) {
 	l.t.Helper()
-	time.Sleep(trees.MaxRepair)
+	time.Sleep(trees.MaxRepairDelay)
 	var got []string
 	for len(l.rpcs) > 0 {
 		rpc := <-l.rpcs
@@ -360,7 +360,7 @@ func TestTreesOnTheWire(t *testing.T) {
 		// Both peers announce a message, and the first does not answer the request for it.
 		for _, l := range []*listener{parent, other} {
 			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(topicA), MessageIDs: id(3)}}})
-			time.Sleep(trees.MaxRepair / 5)
+			time.Sleep(trees.MaxRepairDelay / 5)
 		}
 		if len(parent.rpcs) != 1 || len(other.rpcs) != 0 {
 			t.Errorf("%d requests to the first announcer and %d to the second", len(parent.rpcs), len(other.rpcs))

@@ -184,9 +184,9 @@ func TestWithheldCopyKeepsItsLabel(t *testing.T) {
 func TestPiggybackedIHavesReachOnlyOnePeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, parent, other, _ := startWithholding(t)
-		time.Sleep(trees.MaxRepair / 10) // an idle node sends its first IHAVE early, and delays the next
+		time.Sleep(trees.MaxRepairDelay / 10) // an idle node sends its first IHAVE early, and delays the next
 		parent.sendLabelled(encode(t, sample(2, 100)), firstLabel)
-		time.Sleep(trees.MaxRepair / 4)
+		time.Sleep(trees.MaxRepairDelay / 4)
 		shared := &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: new(topicA), Data: encode(t, sample(3, 100))}}}
 		n.forest.send(other.host.ID(), "id", shared)
 		if shared.Control != nil {

@@ -31,8 +31,8 @@
 // only the link to that peer. Labels are not authenticated. A peer that delivers first can make a node close
 // all its other links for any label, and then withhold messages, even those that it has announced. Every honest
 // neighbour still announces them, and the node requests them there. So once an honest neighbour has forwarded a
-// message, the node gets it within [MaxRepair] plus three times the delay of their link. That neighbour must still
-// have the message when it is asked, so the caller keeps messages for MaxRepair longer than a copy may wait in a queue.
+// message, the node gets it within [MaxRepairDelay] plus three times the delay of their link. That neighbour must still
+// have the message when it is asked, so the caller keeps messages for MaxRepairDelay longer than a copy may wait in a queue.
 //
 // A node cannot tell copies that are queued for a slow link from withheld ones, and requesting them would congest the
 // link further. So it limits its requests while a message is partly read or late copies keep arriving. Under that

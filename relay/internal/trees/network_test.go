@@ -148,7 +148,7 @@ func (s *sim) transmit(l *simLink, arrive func()) {
 }
 
 func (s *sim) armTimer(n *simNode) {
-	due := n.Due()
+	due := n.NextTick()
 	if due == n.due {
 		return
 	}
@@ -170,13 +170,13 @@ func (s *sim) control(from *simNode, out []Control) {
 				m, has := l.to.has[id]
 				switch c.Kind {
 				case Have:
-					if !l.to.Announced(s.now, from.name, id) {
+					if !l.to.ReceivedHave(s.now, from.name, id) {
 						s.t.Errorf("node %s has no room for an announcement", c.To)
 					}
 				case Close:
-					l.to.Closed(from.name, id)
+					l.to.ReceivedClose(from.name, id)
 				case Want:
-					if l.to.Asked(from.name, id); has && s.now-m.at < cacheTTL {
+					if l.to.ReceivedWant(from.name, id); has && s.now-m.at < cacheTTL {
 						s.push(l.back, m.Copy)
 					}
 				}
@@ -205,7 +205,7 @@ func (s *sim) receive(n *simNode, c Copy) {
 	n.has[c.ID] = received{c, s.now}
 	for _, l := range n.links {
 		if l.to.name != c.From && !l.down && !n.Withhold(s.now, c.ID, l.to.name) {
-			s.control(n, n.Along(s.now, l.to.name))
+			s.control(n, n.Piggyback(s.now, l.to.name))
 			s.push(l, c)
 		}
 	}
@@ -341,7 +341,7 @@ func simulate(t *testing.T, seed uint64, fault func(*sim)) {
 
 	fault(s)
 	s.publish(2*round, 50*time.Millisecond)
-	s.check(0, MaxRepair)
+	s.check(0, MaxRepairDelay)
 
 	for _, n := range s.nodes {
 		n.behaviour = min(n.behaviour, hung)
@@ -349,7 +349,7 @@ func simulate(t *testing.T, seed uint64, fault func(*sim)) {
 	s.publish(3*round, 50*time.Millisecond)
 	first, before := len(s.sent), s.copies
 	s.publish(round, 50*time.Millisecond)
-	s.check(0, MaxRepair)
+	s.check(0, MaxRepairDelay)
 	deliveries := 0
 	for _, n := range s.nodes {
 		for _, c := range s.sent[first:] {

@@ -22,7 +22,7 @@ func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time
 	}
 	for i := range backlog {
 		missing[strconv.Itoa(i)] = true
-		r.Announced(0, "honest", strconv.Itoa(i))
+		r.ReceivedHave(0, "honest", strconv.Itoa(i))
 	}
 	answers := make(map[time.Duration][]string) // message ids by arrival time
 	for now := time.Duration(0); len(missing) > 0; now += minTickInterval {

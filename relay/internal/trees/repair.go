@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// minTickInterval is the least time that Due leaves between two calls of Tick.
+// minTickInterval is the least time that NextTick leaves between two calls of Tick.
 const minTickInterval = 50 * time.Millisecond
 
 const (
@@ -26,9 +26,9 @@ const (
 	firstAskDelay = 50 * time.Millisecond
 	retryDelay    = 500 * time.Millisecond
 
-	// MaxRepair is the longest time from withholding a message from a peer until that peer requests it, not counting
+	// MaxRepairDelay is the longest time from withholding a message from a peer until that peer requests it, not counting
 	// the delays of their link.
-	MaxRepair = maxAnnounceDelay + minTickInterval + retryDelay + minTickInterval
+	MaxRepairDelay = maxAnnounceDelay + minTickInterval + retryDelay + minTickInterval
 )
 
 // A want is a message that was announced and has not arrived.
@@ -58,8 +58,8 @@ func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	return true
 }
 
-// Along returns the announcements to piggyback on a message that the caller is about to send to a peer.
-func (r *Router) Along(now time.Duration, to Peer) []Control {
+// Piggyback returns the announcements to piggyback on a message that the caller is about to send to a peer.
+func (r *Router) Piggyback(now time.Duration, to Peer) []Control {
 	l := r.links[to]
 	if l == nil || len(l.pending) == 0 || now-l.pendingSince < piggybackDelay {
 		return nil
@@ -68,9 +68,9 @@ func (r *Router) Along(now time.Duration, to Peer) []Control {
 	return r.appendHaves(now, l, nil)
 }
 
-// Announced notes that a peer has announced id in a Have. It returns false if the Router cannot track the
+// ReceivedHave notes that a peer has announced id in a Have. It returns false if the Router cannot track the
 // announcement. The caller must then ask for the message itself, unless it already knows the message.
-func (r *Router) Announced(now time.Duration, by Peer, id string) (tracked bool) {
+func (r *Router) ReceivedHave(now time.Duration, by Peer, id string) (tracked bool) {
 	// The age must be checked, because an expired record stays until the next call of Arrived.
 	if m := r.messages[id]; m != nil && now-m.arrivedAt <= messageTTL {
 		if free := slices.Index(m.announcedBy[:], nil); free >= 0 {
@@ -91,12 +91,12 @@ func (r *Router) Announced(now time.Duration, by Peer, id string) (tracked bool)
 	return true
 }
 
-// Never is what Due returns if the Router has no work.
+// Never is what NextTick returns if the Router has no work.
 const Never time.Duration = math.MaxInt64
 
-// Due returns when Tick is to be called next. A call of any other method may change that time. Ticking at a fixed
+// NextTick returns when Tick is to be called next. A call of any other method may change that time. Ticking at a fixed
 // interval would be simpler, but waking an idle process costs almost as much CPU time as a small message.
-func (r *Router) Due() time.Duration {
+func (r *Router) NextTick() time.Duration {
 	due := Never
 	if len(r.pendingLinks) > 0 {
 		since := r.pendingLinks[0].pendingSince

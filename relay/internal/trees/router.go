@@ -268,15 +268,15 @@ func (r *Router) closeLink(now time.Duration, m *message, from Peer) []Control {
 	return []Control{{Kind: Close, To: from, IDs: []string{m.ID}}}
 }
 
-// Closed notes that a peer has sent a Close for the message id.
-func (r *Router) Closed(by Peer, id string) {
+// ReceivedClose notes that a peer has sent a Close for the message id.
+func (r *Router) ReceivedClose(by Peer, id string) {
 	if m := r.messages[id]; m != nil && m.route.isInTable() {
 		r.linkTo(by).closedByPeer.add(m.route)
 	}
 }
 
-// Asked notes that a peer has sent a Want for the message id, which reopens the link. The caller sends the message.
-func (r *Router) Asked(by Peer, id string) {
+// ReceivedWant notes that a peer has sent a Want for the message id, which reopens the link. The caller sends the message.
+func (r *Router) ReceivedWant(by Peer, id string) {
 	if m, l := r.messages[id], r.links[by]; m != nil && m.route.isInTable() && l != nil {
 		l.closedByPeer.remove(m.route)
 	}

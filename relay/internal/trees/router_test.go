@@ -25,8 +25,8 @@ type script struct {
 // wait advances the clock by d, and calls Tick whenever it is due.
 func (s *script) wait(d time.Duration) (out []Control) {
 	end := s.now + d
-	for s.Due() <= end {
-		s.now = max(s.now, s.Due())
+	for s.NextTick() <= end {
+		s.now = max(s.now, s.NextTick())
 		out = append(out, s.Tick(s.now)...)
 	}
 	s.now = end
@@ -58,15 +58,15 @@ func (s *script) step(t *testing.T, line string) string {
 		if s.Withhold(s.now, id, peer) {
 			return "withheld"
 		}
-		words, out = []string{"sent"}, s.Along(s.now, peer)
+		words, out = []string{"sent"}, s.Piggyback(s.now, peer)
 	case "have":
-		if !s.Announced(s.now, peer, id) {
+		if !s.ReceivedHave(s.now, peer, id) {
 			return "not taken"
 		}
 	case "want":
-		s.Asked(peer, id)
+		s.ReceivedWant(peer, id)
 	case "close":
-		s.Closed(peer, id)
+		s.ReceivedClose(peer, id)
 	case "begins", "ends": // PEER: reading a message from PEER begins or ends
 		s.Reading(s.now, Peer(f[1]), f[0] == "begins")
 	case "remove": // PEER
@@ -383,18 +383,18 @@ func FuzzRouter(f *testing.F) {
 				r.Duplicate(now, c)
 				delete(owed, want)
 			case 3:
-				r.Closed(c.From, c.ID)
+				r.ReceivedClose(c.From, c.ID)
 			case 4:
-				r.Asked(c.From, c.ID)
+				r.ReceivedWant(c.From, c.ID)
 			case 5:
 				if r.Withhold(now, c.ID, c.From) {
 					owed[have] = true
 				} else {
-					markSent(r.Along(now, c.From))
+					markSent(r.Piggyback(now, c.From))
 				}
 			case 6:
 				peerHas[have] = true
-				if known := r.wantByID[c.ID] != nil || r.messages[c.ID] != nil; r.Announced(now, c.From, c.ID) && !known {
+				if known := r.wantByID[c.ID] != nil || r.messages[c.ID] != nil; r.ReceivedHave(now, c.From, c.ID) && !known {
 					owed[want] = true
 				}
 			case 7:
@@ -404,10 +404,10 @@ func FuzzRouter(f *testing.F) {
 				markSent(r.wait(time.Duration(arg) * minTickInterval))
 			}
 		}
-		markSent(r.wait(MaxRepair))
+		markSent(r.wait(MaxRepairDelay))
 		maps.DeleteFunc(owed, func(d dueControl, _ bool) bool { return peerHas[d] })
-		if len(owed) > 0 || r.Due() != Never {
-			t.Errorf("the Router owes %v, and is due at %v", owed, r.Due())
+		if len(owed) > 0 || r.NextTick() != Never {
+			t.Errorf("the Router owes %v, and is due at %v", owed, r.NextTick())
 		}
 	})
 }
@@ -429,10 +429,10 @@ func TestRouterFallsBackWhenTablesAreFull(t *testing.T) {
 		if l := r.links["B"]; l != nil && l.closedByPeer.has(r.messages[id].route) {
 			t.Fatalf("the new route of message %d has the mark of a forgotten one", i)
 		}
-		if r.Closed("B", id); r.Withhold(0, id, "B") {
+		if r.ReceivedClose("B", id); r.Withhold(0, id, "B") {
 			withheld++
 		}
-		if r.Announced(0, "C", "unknown "+id) {
+		if r.ReceivedHave(0, "C", "unknown "+id) {
 			taken++
 		}
 	}
@@ -444,7 +444,7 @@ func TestRouterFallsBackWhenTablesAreFull(t *testing.T) {
 	for i := range 100 {
 		p := Peer(strconv.Itoa(i))
 		r.Duplicate(0, Copy{ID: "slow", From: p, Label: 1})
-		if got := r.Announced(0, p, "unknown 0"); got != (i < maxAnnouncers-1) {
+		if got := r.ReceivedHave(0, p, "unknown 0"); got != (i < maxAnnouncers-1) {
 			t.Errorf("announcer %d: taken is %v", i, got)
 		}
 	}
@@ -453,10 +453,10 @@ func TestRouterFallsBackWhenTablesAreFull(t *testing.T) {
 	}
 
 	r.Tick(time.Second)
-	if r.Announced(time.Second, "C", strings.Repeat("x", maxIDBytes+1)) {
+	if r.ReceivedHave(time.Second, "C", strings.Repeat("x", maxIDBytes+1)) {
 		t.Error("an overlong id is kept")
 	}
-	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.Due() != Never || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wantByID) > 0 {
+	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.NextTick() != Never || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wantByID) > 0 {
 		t.Errorf("an hour later: label %d, %d messages, %d routes, %d links, %d wanted", label, len(r.messages), len(r.routes), len(r.links), len(r.wantByID))
 	}
 }
