@@ -310,7 +310,7 @@ func TestStuckPeer(t *testing.T) {
 		if expectNoLoss(t, messages, healthy); time.Since(began) > 0 {
 			t.Errorf("the healthy peer has waited for %v", time.Since(began))
 		}
-		time.Sleep(longestWait + 2*time.Second)
+		time.Sleep(longestQueueWait + 2*time.Second)
 		lost.wait(t, "warnings", 1)
 		before := n.stats(topicA)
 		if drops := n.PeerDrops(); before.SendLost < messages*9/10 || len(drops) != 1 || drops[stuck.host.ID()] != before.SendLost {

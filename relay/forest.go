@@ -30,12 +30,12 @@ func withTreesProtocol(network *rules) pubsub.Option {
 	})
 }
 
-// withLongerHistory returns the option that lengthens gossipsub's message cache. A peer that got only an IHAVE of a
+// withLongerMessageCache returns the option that lengthens gossipsub's message cache. A peer that got only an IHAVE of a
 // message can then request it for as long as the peer's outbound queue would have kept it. The cache gets one extra
 // heartbeat, because a message may enter it just before a heartbeat.
-func withLongerHistory(o Options) pubsub.Option {
+func withLongerMessageCache(o Options) pubsub.Option {
 	params := o.Network.rules().meshParams(o)
-	beats := (o.maxWait() + trees.MaxRepairDelay + params.HeartbeatInterval - 1) / params.HeartbeatInterval
+	beats := (o.maxQueueWait() + trees.MaxRepairDelay + params.HeartbeatInterval - 1) / params.HeartbeatInterval
 	params.HistoryLength = max(params.HistoryLength, 1+int(beats))
 	return pubsub.WithGossipSubParams(params)
 }
@@ -44,14 +44,14 @@ func withLongerHistory(o Options) pubsub.Option {
 // allows a second for the round trip of IHAVE and IWANT.
 const lingerTimeout = trees.MaxRepairDelay + time.Second
 
-// A forest connects a trees.Router to the relay, for RoutingTrees. The Router keeps one forwarding tree for each
-// publisher, and a label in each message names its tree. The forest gives the Router the tracer's events and the time,
+// A treeRouting connects a trees.Router to the relay, for RoutingTrees. The Router keeps one forwarding tree for each
+// publisher, and a label in each message names its tree. The treeRouting gives the Router the tracer's events and the time,
 // and sends the control messages that the Router returns.
 //
-// gossipsub still keeps the mesh, validates, and answers IWANTs. The forest only delays this node's IWANTs and
+// gossipsub still keeps the mesh, validates, and answers IWANTs. The treeRouting only delays this node's IWANTs and
 // withholds copies. A copy is a message as sent to or received from one peer. To withhold it is to send an IHAVE
 // instead.
-type forest struct {
+type treeRouting struct {
 	streams   *peerio.Host
 	createdAt time.Time
 
@@ -63,28 +63,28 @@ type forest struct {
 	stopping    bool          // nothing is withheld any more
 }
 
-func newForest(streams *peerio.Host, o Options) *forest {
-	f := &forest{streams: streams, createdAt: time.Now(), router: trees.New(o.maxWait() / 2), timerDue: trees.Never}
-	f.timer = time.AfterFunc(trees.Never, f.tick)
-	f.timer.Stop()
-	return f
+func newTreeRouting(streams *peerio.Host, o Options) *treeRouting {
+	tr := &treeRouting{streams: streams, createdAt: time.Now(), router: trees.New(o.maxQueueWait() / 2), timerDue: trees.Never}
+	tr.timer = time.AfterFunc(trees.Never, tr.tick)
+	tr.timer.Stop()
+	return tr
 }
 
 // step runs call under the lock, sends the control messages that it returns, and sets the timer for the Router's
 // next Tick.
-func (f *forest) step(call func(now time.Duration) []trees.Control) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	now := time.Since(f.createdAt)
+func (tr *treeRouting) step(call func(now time.Duration) []trees.Control) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	now := time.Since(tr.createdAt)
 	for _, c := range call(now) {
-		f.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: controlMessage(c)})
+		tr.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: controlMessage(c)})
 	}
-	if due := f.router.NextTick(); due != f.timerDue {
-		f.timerDue = due
+	if due := tr.router.NextTick(); due != tr.timerDue {
+		tr.timerDue = due
 		if due == trees.Never {
-			f.timer.Stop()
+			tr.timer.Stop()
 		} else {
-			f.timer.Reset(due - now)
+			tr.timer.Reset(due - now)
 		}
 	}
 }
@@ -105,21 +105,21 @@ func controlMessage(all ...trees.Control) *pubsubpb.ControlMessage {
 	return m
 }
 
-func (f *forest) tick() {
-	f.step(func(now time.Duration) []trees.Control {
-		f.timerDue = trees.Never
-		return f.router.Tick(now)
+func (tr *treeRouting) tick() {
+	tr.step(func(now time.Duration) []trees.Control {
+		tr.timerDue = trees.Never
+		return tr.router.Tick(now)
 	})
 }
 
 // takeLabel removes the tree's label from the Seqno of a peer's message, because gossipsub would refuse a Seqno. It
 // returns the label if the peer uses protocolTrees, and otherwise 0. It removes the label in either case, because the
-// message may have come on a stream of that protocol that has since ended. A nil forest leaves m unchanged.
-func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label) {
-	if f == nil || len(m.Seqno) != peerio.LabelBytes {
+// message may have come on a stream of that protocol that has since ended. A nil treeRouting leaves m unchanged.
+func (tr *treeRouting) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label) {
+	if tr == nil || len(m.Seqno) != peerio.LabelBytes {
 		return 0
 	}
-	if f.streams.UsesLabels(from) {
+	if tr.streams.UsesLabels(from) {
 		label = trees.Label(binary.BigEndian.Uint64(m.Seqno))
 	}
 	m.Seqno = nil
@@ -131,32 +131,32 @@ func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
 
-func (f *forest) noteReading(from peer.ID, begun bool) {
-	f.step(func(now time.Duration) []trees.Control {
-		f.router.Reading(now, trees.Peer(from), begun)
+func (tr *treeRouting) noteReading(from peer.ID, begun bool) {
+	tr.step(func(now time.Duration) []trees.Control {
+		tr.router.Reading(now, trees.Peer(from), begun)
 		return nil
 	})
 }
 
-func (f *forest) noteFirstCopy(c trees.Copy) {
-	f.step(func(now time.Duration) []trees.Control {
-		f.router.Arrived(now, c)
+func (tr *treeRouting) noteFirstCopy(c trees.Copy) {
+	tr.step(func(now time.Duration) []trees.Control {
+		tr.router.Arrived(now, c)
 		return nil
 	})
 }
 
-func (f *forest) noteDuplicate(c trees.Copy) {
-	f.step(func(now time.Duration) []trees.Control { return f.router.Duplicate(now, c) })
+func (tr *treeRouting) noteDuplicate(c trees.Copy) {
+	tr.step(func(now time.Duration) []trees.Control { return tr.router.Duplicate(now, c) })
 }
 
 // noteAccepted tells the Router of a valid message, and sets its label, which stays with it in gossipsub's cache.
-func (f *forest) noteAccepted(t *topic, m *pubsub.Message) {
+func (tr *treeRouting) noteAccepted(t *topic, m *pubsub.Message) {
 	var label trees.Label
-	f.step(func(now time.Duration) (out []trees.Control) {
-		if m.ReceivedFrom == f.streams.ID() { // the tracer does not report this node's own messages
-			f.router.Arrived(now, trees.Copy{ID: m.ID, Topic: t.name, Label: t.label})
+	tr.step(func(now time.Duration) (out []trees.Control) {
+		if m.ReceivedFrom == tr.streams.ID() { // the tracer does not report this node's own messages
+			tr.router.Arrived(now, trees.Copy{ID: m.ID, Topic: t.name, Label: t.label})
 		}
-		label, out = f.router.Accepted(now, m.ID)
+		label, out = tr.router.Accepted(now, m.ID)
 		return out
 	})
 	if label != 0 {
@@ -165,17 +165,17 @@ func (f *forest) noteAccepted(t *topic, m *pubsub.Message) {
 }
 
 // send withholds or queues the copy of a valid message for a peer. It returns false if the peer has no link.
-func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
-	f.step(func(now time.Duration) []trees.Control {
-		if !f.stopping && f.router.Withhold(now, id, trees.Peer(to)) {
-			f.lingerUntil = now + lingerTimeout
+func (tr *treeRouting) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
+	tr.step(func(now time.Duration) []trees.Control {
+		if !tr.stopping && tr.router.Withhold(now, id, trees.Peer(to)) {
+			tr.lingerUntil = now + lingerTimeout
 			linked = true
 			return nil
 		}
-		if haves := f.router.Piggyback(now, trees.Peer(to)); haves != nil {
-			rpc = &pubsubpb.RPC{Publish: rpc.Publish, Control: controlMessage(haves...)}
+		if ihaves := tr.router.Piggyback(now, trees.Peer(to)); ihaves != nil {
+			rpc = &pubsubpb.RPC{Publish: rpc.Publish, Control: controlMessage(ihaves...)}
 		}
-		linked = f.streams.Send(to, rpc)
+		linked = tr.streams.Send(to, rpc)
 		return nil
 	})
 	return linked
@@ -184,13 +184,13 @@ func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 // readControl handles the encoded control field of a peer's RPC. It gives the Router the control messages that concern
 // the trees, and returns the rest for gossipsub, or nil if nothing is left. It runs in the reader of the peer's stream,
 // so that most control messages never reach gossipsub's event loop.
-func (f *forest) readControl(from peer.ID, field []byte, joined func(topic string) bool) []byte {
+func (tr *treeRouting) readControl(from peer.ID, field []byte, joined func(topic string) bool) []byte {
 	return editControl(field, func(c *pubsubpb.ControlMessage) {
-		f.step(func(now time.Duration) []trees.Control {
+		tr.step(func(now time.Duration) []trees.Control {
 			// Check under the lock. Otherwise an IDONTWANT from a peer that has just been removed could still
 			// change a tree.
-			if f.streams.UsesLabels(from) {
-				takeControl(f.router, now, trees.Peer(from), c, joined)
+			if tr.streams.UsesLabels(from) {
+				takeControl(tr.router, now, trees.Peer(from), c, joined)
 			}
 			return nil
 		})
@@ -239,18 +239,18 @@ func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubp
 	}
 }
 
-func (f *forest) remove(p peer.ID) {
-	f.step(func(time.Duration) []trees.Control {
-		f.router.Remove(trees.Peer(p))
+func (tr *treeRouting) remove(p peer.ID) {
+	tr.step(func(time.Duration) []trees.Control {
+		tr.router.Remove(trees.Peer(p))
 		return nil
 	})
 }
 
 // linger stops withholding copies, and waits while peers may still request the last withheld ones.
-func (f *forest) linger() {
-	f.mu.Lock()
-	f.stopping = true
-	left := f.lingerUntil - time.Since(f.createdAt)
-	f.mu.Unlock()
+func (tr *treeRouting) linger() {
+	tr.mu.Lock()
+	tr.stopping = true
+	left := tr.lingerUntil - time.Since(tr.createdAt)
+	tr.mu.Unlock()
 	time.Sleep(left)
 }

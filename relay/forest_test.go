@@ -129,24 +129,24 @@ func startWithholding(t *testing.T) (n *node, parent, other *listener, request *
 	return n, parent, other, &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{GossipID(topicA, data[1])}}}}
 }
 
-// A peer can request a withheld message for as long as a queued one would wait for it: Options.maxWait.
+// A peer can request a withheld message for as long as a queued one would wait for it: Options.maxQueueWait.
 func TestTreesPausedPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := startWithholding(t)
 		other.expectRPCs("have")
-		time.Sleep(n.opts.maxWait() - 2*hopDelay)
+		time.Sleep(n.opts.maxQueueWait() - 2*hopDelay)
 		other.control(request)
 		other.expectRPCs("message label 1")
 	})
 }
 
 // An IHAVE or IWANT can be lost with its stream. So a withheld message is announced again if the peer replaces its
-// stream within Options.maxWait.
+// stream within Options.maxQueueWait.
 func TestTreesReplacedStream(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := startWithholding(t)
 		other.expectRPCs("have")
-		time.Sleep(n.opts.maxWait() - trees.MaxRepairDelay - hopDelay)
+		time.Sleep(n.opts.maxQueueWait() - trees.MaxRepairDelay - hopDelay)
 		other.rawPeer = dialFrom(t, other.host, n, protocolTrees)
 		other.subscribe(topicA)
 		other.expectRPCs("have")
@@ -231,7 +231,7 @@ func FuzzTreesControl(f *testing.F) {
 		return ids
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), data), trees.New(longestWait)
+		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), data), trees.New(longestQueueWait)
 		rest := editControl(slices.Clone(field), func(c *pubsubpb.ControlMessage) {
 			takeControl(router, 0, "peer", c, func(topic string) bool { return topic == topicA })
 		})

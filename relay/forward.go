@@ -37,8 +37,8 @@ func (o *fanOut) AddRPC(to peer.ID, id string, rpc *pubsub.RPC) {
 }
 
 func (o *fanOut) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
-	if f := o.relay.forest; f != nil {
-		return f.send(to, id, rpc)
+	if routing := o.relay.treeRouting; routing != nil {
+		return routing.send(to, id, rpc)
 	}
 	return o.relay.streams.Send(to, rpc)
 }

@@ -112,7 +112,7 @@ func TestAdmissionHasOneDeadline(t *testing.T) {
 					})
 				}
 				calls.Wait()
-				limit := a.opts.maxWait() / 2
+				limit := a.opts.maxQueueWait() / 2
 				s := a.stats(topicA)
 				if took := time.Since(began); took > limit || float64(s.Published) < limit.Seconds()*overloadRate || s.PublishRefused == 0 {
 					t.Errorf("the calls took %v, want at most %v at the full rate: %+v", took, limit, s)

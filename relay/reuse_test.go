@@ -179,7 +179,7 @@ func TestWithheldCopyKeepsItsLabel(t *testing.T) {
 	})
 }
 
-// gossipsub shares one RPC among all recipients of a message. So forest.send must copy the RPC before it adds the
+// gossipsub shares one RPC among all recipients of a message. So treeRouting.send must copy the RPC before it adds the
 // IHAVEs for one peer.
 func TestPiggybackedIHavesReachOnlyOnePeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestPiggybackedIHavesReachOnlyOnePeer(t *testing.T) {
 		parent.sendLabelled(encode(t, sample(2, 100)), firstLabel)
 		time.Sleep(trees.MaxRepairDelay / 4)
 		shared := &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: new(topicA), Data: encode(t, sample(3, 100))}}}
-		n.forest.send(other.host.ID(), "id", shared)
+		n.treeRouting.send(other.host.ID(), "id", shared)
 		if shared.Control != nil {
 			t.Errorf("the other recipients get %v", shared.Control)
 		}

@@ -20,7 +20,7 @@ func TestSubmitUnjoinedToStuckPeer(t *testing.T) {
 		if !errors.Is(err, ErrBusy) {
 			t.Errorf("submitting 10 MB ended with %v, want ErrBusy", err)
 		}
-		time.Sleep(longestWait + 2*time.Second)
+		time.Sleep(longestQueueWait + 2*time.Second)
 		if s := n.stats(""); s.SendLost == 0 || s.SendLost > s.Sent {
 			t.Errorf("want the lost copies counted: %+v", s)
 		}

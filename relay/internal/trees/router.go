@@ -83,7 +83,7 @@ type message struct {
 	Copy                // the first copy
 	arrivedAt           time.Duration
 	isAnswer            bool   // the first copy answers a request, and its sender got no Close since the request
-	isFromBacklog       bool   // the first copy came after an announcement but answers no request: it was delayed
+	isDelayed           bool   // the first copy came after an announcement but answers no request: it was delayed
 	earlyDuplicatesFrom []Peer // the peers that sent duplicates during validation
 	route               *route // nil if the message is not known to be valid, or has no label
 
@@ -165,7 +165,7 @@ func (r *Router) Arrived(now time.Duration, c Copy) {
 	if w := r.wantByID[c.ID]; w != nil {
 		closedAt, closed := r.closeSentAt(c.From, r.routes[routeKey{c.Topic, c.Label}])
 		m.isAnswer = w.firstAsked == c.From && (!closed || closedAt < w.firstAskedAt)
-		m.isFromBacklog = w.firstAsked != c.From && !r.isOutstanding(now, r.paces[c.From])
+		m.isDelayed = w.firstAsked != c.From && !r.isOutstanding(now, r.paces[c.From])
 		delete(r.wantByID, c.ID)
 		r.noteLateCopy(now, c.From)
 	}
@@ -187,7 +187,7 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	//     the node would go on to close the open links too.
 	//   - The copy was stuck in the sender's queue, and the route has a parent. The sender's link may be closed by now.
 	//     Or a faster peer has become the parent, and changing back could leave both links open.
-	if m.route.parent != m.From && (!m.isFromBacklog || m.route.parent == "") {
+	if m.route.parent != m.From && (!m.isDelayed || m.route.parent == "") {
 		closedAt, closed := r.closeSentAt(m.From, m.route)
 		if !closed || m.isAnswer || now-closedAt > closeGracePeriod {
 			m.route.parent = m.From
