@@ -11,9 +11,9 @@
 // for Options.MaxWait, or for less on a link that stays overloaded. Sending never blocks, but a caller may ask for the
 // [Backlog] and choose to wait.
 //
-// A link outlives its streams because gossipsub on its own would write to a dead connection until that times out,
-// and then forget the peer's subscriptions. A link that has fallen behind makes small writes, so that
-// yamux's buffer does not become a second queue.
+// A link replaces its streams itself, because gossipsub would write to a dead connection until it times out, and then
+// forget the peer's subscriptions. A link that has fallen behind makes small writes, so that yamux's buffer does not
+// become a second queue.
 //
 // A greeting is the RPC with which each stream begins, see Options.Greeting. A label is the seqno by which package
 // trees routes a message.

@@ -16,8 +16,8 @@ func (c *datedConn) Stat() network.ConnStats {
 	return network.ConnStats{Stats: network.Stats{Opened: c.opened}}
 }
 
-// Each stream begins with a greeting RPC. Its GreetingParams.NewConn, which means that the peer may have restarted, is set
-// only for the first stream of a new connection.
+// Each stream begins with a greeting RPC. Its GreetingParams.NewConn, which means that the peer may have restarted, is
+// set only for the first stream of a new connection.
 func TestWhichConnectionIsNew(t *testing.T) {
 	openedAt := func(second int64) *datedConn { return &datedConn{opened: time.Unix(second, 0)} }
 	first := openedAt(2)

@@ -20,15 +20,17 @@ type Options struct {
 	// MaxWait is how long a message may wait in the queue for a peer. A queue's other thresholds are fractions of it.
 	MaxWait time.Duration
 	// MaxStall is how long writes to a stream may make no progress before the stream is reset. Without this limit, a
-	// suspended peer that wakes up would read messages that have left every seen cache, and forward them as new.
+	// suspended peer that wakes up would read messages so old that no node recognises them as duplicates, and forward
+	// them as new.
 	MaxStall time.Duration
-	// MaxIHaveLag is how far the queue for a peer may be behind before IHAVEs to that peer are dropped. An IHAVE promises
-	// that a request for the message is answered soon.
+	// MaxIHaveLag is how far the queue for a peer may be behind before IHAVEs to that peer are dropped. An IHAVE
+	// promises that a request for the message is answered soon.
 	MaxIHaveLag time.Duration
 	// PaceAnswers inserts short pauses into the answer to an IWANT for many messages.
 	PaceAnswers bool
 
-	// LabelProtocol is the only protocol on which messages are written with their seqno, the label of package trees.
+	// LabelProtocol is the only protocol on which messages are written with their seqno. Package trees uses the seqno
+	// as a label that names the message's forwarding tree.
 	LabelProtocol protocol.ID
 
 	// Accept is called for each stream from a peer, and may refuse it.
@@ -43,13 +45,13 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// An GreetingParams tells Options.Greeting what the peer may have missed.
+// GreetingParams tells Options.Greeting what the peer may have missed.
 type GreetingParams struct {
 	Since   time.Time // the greeting should announce (IHAVE) the messages from this time on; never zero
 	NewConn bool      // the greeting is the first on a new connection, so the peer may have restarted
 }
 
-// isDue reports whether o asks for a greeting. The zero GreetingParams does not.
+// isDue reports whether a greeting is to be sent, which it is unless o.Since is zero.
 func (o GreetingParams) isDue() bool { return !o.Since.IsZero() }
 
 // A Step is what has happened to a message on its way to one peer. The message is either Refused, or it is Queued

@@ -14,11 +14,11 @@ func (l Load) clamp(lower, upper Load) Load {
 
 // A Backlog says how far the queue for one peer is behind.
 type Backlog struct {
-	Wait    time.Duration // how long the oldest message has waited; MaxWait while the queue is overloaded
+	Wait    time.Duration // how long the oldest message has waited; Options.MaxWait in an overload (see queue.lag)
 	Stalled time.Duration // for how long the queue has had work and nothing was written
 	Drops   uint64        // messages that were Refused or Lost
 
-	// held is what the queue holds. room and urgentRoom are the limits that HasRoom applies to it.
+	// held is what the queue holds, and room is the limit on it. urgentRoom is the limit for callers that cannot wait.
 	held, room, urgentRoom Load
 }
 
@@ -32,7 +32,8 @@ func (b Backlog) HasRoom(ahead Load, urgent bool) bool {
 	return b.held.Messages+ahead.Messages < room.Messages && b.held.Bytes+ahead.Bytes < room.Bytes
 }
 
-// backlog drops the expired messages and returns the queue's state. For roomFreed see Host.Backlog.
+// backlog drops the expired messages and returns the queue's state. Unless roomFreed is nil, it is notified once, when
+// a write leaves the queue under half of its limit.
 func (q *queue) backlog(roomFreed chan<- struct{}) Backlog {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -44,7 +45,7 @@ func (q *queue) backlog(roomFreed chan<- struct{}) Backlog {
 	return q.backlogAt(now)
 }
 
-// These are lower bounds for Backlog.room. The measured rate of an idle link says nothing about what it can carry.
+// Backlog.room has these lower bounds, because the measured rate of an idle link says nothing about what it can carry.
 const (
 	minRoomMessages = 16            // enough to keep a stream busy
 	minRoomRate     = 64 << 10 / 10 // bytes a second, 52 kbit/s
