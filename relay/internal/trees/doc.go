@@ -16,7 +16,7 @@
 // Two peers route by trees while their streams in both directions have the protocol id /msgpath/trees/1.0.0.
 // Such a stream has the RPCs of gossipsub v1.2, with unsigned messages, and these differences:
 //
-//	Message.seqno  The label: 8 bytes, not all zero. It is no part of the gossip id. A node forwards it
+//	Message.seqno  The label: 8 bytes, not all zero. It is not part of the gossip id. A node forwards it
 //	               with the message, but never on a stream of another protocol.
 //	               A seqno of another length breaks the signing policy, as in gossipsub.
 //	IDONTWANT      "This message was a duplicate." The receiver closes the link for the message's label.
@@ -27,12 +27,13 @@
 //
 // # Hostile peers
 //
-// Only a message that has passed validation creates or changes a route, and control from a peer opens or closes
+// Only a message that has passed validation creates or changes a route, and a peer's control message opens or closes
 // only the link to that peer. Labels are not authenticated. A peer that delivers first can make a node close
 // all its other links for any label, and then withhold messages, even those that it has announced. Every honest
 // neighbour still announces them, and the node requests them there. So once an honest neighbour has forwarded a
 // message, the node gets it within [MaxRepairDelay] plus three times the delay of their link. That neighbour must still
-// have the message when it is asked, so the caller keeps messages for MaxRepairDelay longer than a copy may wait in a queue.
+// have the message when it is asked, so the caller keeps messages for MaxRepairDelay longer than a copy may wait in a
+// queue.
 //
 // A node cannot tell copies that are queued for a slow link from withheld ones, and requesting them would congest the
 // link further. So it limits its requests while a message is partly read or late copies keep arriving. Under that

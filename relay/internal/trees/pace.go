@@ -3,7 +3,7 @@ package trees
 import "time"
 
 const (
-	initialRequestIDs = 1           // only one, because one message may fill a link for seconds
+	initialRequestIDs = 1           // ids in a first request; one message may fill a link for seconds
 	slowPeerDuration  = time.Minute // how long a peer counts as slow after an answer that took over retryDelay
 )
 
@@ -62,9 +62,10 @@ func (r *Router) noteLateCopy(now time.Duration, from Peer) {
 	}
 }
 
-// Reading notes that a message from a peer has begun to arrive or, if begun is false, has been read completely. From
-// then on, the node counts as congested for as long as reading the message took. The reason is that yamux delivers only
-// whole frames, so the next message may take that long to appear. On a fast link that time is negligible.
+// Reading notes that a message from a peer has begun to arrive or, if begun is false, has been read completely. After
+// the message has been read, the node counts as congested for as long again as reading it took. The reason is that
+// yamux delivers only whole frames, so the next message may take that long to appear. On a fast link that time is
+// negligible.
 func (r *Router) Reading(now time.Duration, from Peer, begun bool) {
 	if begun {
 		r.readingSince[from] = now

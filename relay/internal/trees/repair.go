@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// minTickInterval is the least time that NextTick leaves between two calls of Tick.
+// minTickInterval is the shortest interval between two calls of Tick that NextTick asks for.
 const minTickInterval = 50 * time.Millisecond
 
 const (
@@ -18,16 +18,17 @@ const (
 	// A batch that has waited for piggybackDelay is sent along with the next message to its peer, which saves a frame.
 	piggybackDelay = 200 * time.Millisecond
 
-	// Both delays count from the first announcement of a missing message. For firstAskDelay the node waits, because its
-	// parent in the tree may still deliver the message. Then it asks the first announcer. After retryDelay it asks all
-	// announcers at once: if it asked them in turn, a few that do not answer could stall it until the message has left
-	// gossipsub's cache. The first announcer is asked again too, because a full queue may have dropped its answer. On a
-	// congested link both requests come later: see Router.dueRequests.
+	// firstAskDelay and retryDelay count from the first announcement of a missing message. The node waits for
+	// firstAskDelay, because its parent, the peer that usually delivers first, may still deliver the message. Then it
+	// asks the first announcer. After retryDelay it asks all announcers at once: if it asked them in turn, a few that
+	// do not answer could stall it until the message has left gossipsub's cache. The first announcer is asked again
+	// too, because a full queue may have dropped its answer. On a congested link both requests come later: see
+	// Router.dueRequests.
 	firstAskDelay = 50 * time.Millisecond
 	retryDelay    = 500 * time.Millisecond
 
-	// MaxRepairDelay is the longest time from withholding a message from a peer until that peer requests it, not counting
-	// the delays of their link.
+	// MaxRepairDelay is the longest time from withholding a message from a peer until that peer requests it, not
+	// counting the delays of their link.
 	MaxRepairDelay = maxAnnounceDelay + minTickInterval + retryDelay + minTickInterval
 )
 
@@ -35,18 +36,18 @@ const (
 type want struct {
 	id           string
 	announcedAt  time.Duration // time of the first announcement
-	announcers   []Peer        // the announcers that have not been sent the request that is due after retryDelay
+	announcers   []Peer        // the peers that announced it and are still to be asked after retryDelay
 	firstAsked   Peer          // the announcer that was asked before retryDelay, if any
 	firstAskedAt time.Duration
 }
 
-// Withhold reports whether the copy of an accepted message for a peer is not to be sent. If so, the Router will
-// announce the message to the peer instead.
+// Withhold reports whether the caller must skip sending the accepted message id to a peer. If so, the Router will
+// announce the message to the peer (by IHAVE) instead.
 func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	m := r.messages[id]
 	l := r.links[to]
-	// This node's own messages (m.From == "") are never withheld. No other node has them yet, and Publish gets
-	// backpressure only from the links on which they are queued.
+	// This node's own messages (m.From == "") are never withheld. No other node has them yet, and a slow link can
+	// hold Relay.Publish back only if they are queued on that link.
 	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPendingIDs || !l.closedByPeer.has(m.route) {
 		return false
 	}
@@ -68,7 +69,7 @@ func (r *Router) Piggyback(now time.Duration, to Peer) []Control {
 	return r.appendHaves(now, l, nil)
 }
 
-// ReceivedHave notes that a peer has announced id in a Have. It returns false if the Router cannot track the
+// ReceivedHave notes that a peer has announced id in a Have (an IHAVE). It returns false if the Router cannot track the
 // announcement. The caller must then ask for the message itself, unless it already knows the message.
 func (r *Router) ReceivedHave(now time.Duration, by Peer, id string) (tracked bool) {
 	// The age must be checked, because an expired record stays until the next call of Arrived.
@@ -149,7 +150,7 @@ func (r *Router) appendHaves(now time.Duration, l *link, out []Control) []Contro
 	return out
 }
 
-// dueRequests returns one Want for each peer that is to be asked now.
+// dueRequests returns one Want (an IWANT) for each peer that is to be asked now.
 //
 // On a slow link, an announcement can arrive while the message itself is still queued, and an answer to a request
 // would lengthen that queue. So while this node seems congested, maxRequestIDs limits the requests to each peer.

@@ -43,8 +43,8 @@ type Kind uint8
 
 const (
 	Have  Kind = iota // this node has the messages
-	Want              // the peer should send the messages, and open the link for their labels
-	Close             // the messages were duplicates: the peer should close the link for their labels
+	Want              // the peer should send the messages, and resume forwarding those with the same labels
+	Close             // the messages were duplicates: the peer should only announce those with the same labels
 )
 
 // A Control is a control message that the caller must send to a peer. The Controls for one peer must keep their order.
@@ -72,7 +72,7 @@ type Router struct {
 	wants               []*want // oldest first; may include some that were removed from wantByID
 	tickedAt            time.Duration
 
-	paces          map[Peer]pace          // for the peers that were asked lately
+	paces          map[Peer]pace          // limits the requests to each peer that was asked lately
 	readingSince   map[Peer]time.Duration // for each peer, when the message that is being read began to arrive
 	congestedUntil time.Duration          // see isCongested
 	maxDelay       time.Duration          // longest time from an announcement to the request
@@ -83,7 +83,7 @@ type message struct {
 	Copy                // the first copy
 	arrivedAt           time.Duration
 	isAnswer            bool   // the first copy answers a request, and its sender got no Close since the request
-	isDelayed           bool   // the first copy came after an announcement but answers no request: it was delayed
+	isDelayed           bool   // the first copy came after an announcement, but answers no request
 	earlyDuplicatesFrom []Peer // the peers that sent duplicates during validation
 	route               *route // nil if the message is not known to be valid, or has no label
 
@@ -183,8 +183,8 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	m.route = r.useRoute(now, routeKey{m.Topic, m.Label})
 	// The sender of the first copy becomes the parent, with two exceptions:
 	//
-	//   - The copy was already under way when this node closed the sender's link. With a closed link as the parent,
-	//     the node would go on to close the open links too.
+	//   - The copy was already under way when this node closed the sender's link. If that sender became the parent
+	//     although its link is closed, the node would go on to close the open links too.
 	//   - The copy was stuck in the sender's queue, and the route has a parent. The sender's link may be closed by now.
 	//     Or a faster peer has become the parent, and changing back could leave both links open.
 	if m.route.parent != m.From && (!m.isDelayed || m.route.parent == "") {
@@ -275,7 +275,8 @@ func (r *Router) ReceivedClose(by Peer, id string) {
 	}
 }
 
-// ReceivedWant notes that a peer has sent a Want for the message id, which reopens the link. The caller sends the message.
+// ReceivedWant notes that a peer has sent a Want for the message id, which reopens the link for that message's route.
+// The caller sends the message.
 func (r *Router) ReceivedWant(by Peer, id string) {
 	if m, l := r.messages[id], r.links[by]; m != nil && m.route.isInTable() && l != nil {
 		l.closedByPeer.remove(m.route)
