@@ -13,7 +13,7 @@ import (
 
 const (
 	// smallPerLarge is how many small messages take the same room in the default queue as one message of the largest
-	// size. With this factor, the queue holds the longest burst that a publisher may send.
+	// size. With this factor, the queue holds the longest burst that Publish allows (see newPublishRate).
 	smallPerLarge = 16
 	// envelopeOverhead is an upper bound on the bytes that a queued message takes besides its encoding.
 	envelopeOverhead = 1024
@@ -44,8 +44,8 @@ type applicationLoad struct {
 	storing int   // messages that the store is working on
 }
 
-// newApplicationQueue returns the queue for o, whose defaults must not be filled in yet. If the caller has set
-// o.Subscription, the queue holds that many messages, whatever their size.
+// newApplicationQueue returns the queue for o, which must not have passed through Options.withDefaults yet. If the
+// caller has set o.Subscription, the queue holds that many messages, whatever their size.
 func newApplicationQueue(o Options) *applicationQueue {
 	largest := min(cmp.Or(o.Limits.MaxSize, message.DefaultMaxSize), math.MaxInt32) // protobuf's limit
 	q := &applicationQueue{maxWeight: int64(largest) + envelopeOverhead, added: make(chan struct{}, 1)}

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// A backlog counts the messages at one step of validation: those that wait for it, or those being validated. Either
-// set is called the queue here. gossipsub drops the messages that exceed its limit for the step. To prevent that, the
-// readers of the peers' streams call wait, which blocks while the queue is crowded (see highWater), unless the queue's
-// consumer has stalled.
+// A backlog tracks the length of a queue in gossipsub's validation. A Relay has two: for the messages that wait for
+// validation, and for those being validated. gossipsub drops the messages that exceed its limit for either. To prevent
+// that, the readers of the peers' streams call wait, which blocks while the queue is crowded (see highWater), unless
+// the queue's consumer has stalled.
 type backlog struct {
 	highWater    int           // the queue becomes crowded at this length, and stays so until it is half as long
 	stallTimeout time.Duration // time without progress after which the consumer has stalled

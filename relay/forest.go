@@ -30,9 +30,9 @@ func withTreesProtocol(network *rules) pubsub.Option {
 	})
 }
 
-// withLongerMessageCache returns the option that lengthens gossipsub's message cache. A peer that got only an IHAVE of a
-// message can then request it for as long as the peer's outbound queue would have kept it. The cache gets one extra
-// heartbeat, because a message may enter it just before a heartbeat.
+// withLongerMessageCache returns the option that lengthens gossipsub's message cache. A peer that got only an IHAVE of
+// a message can then request it for as long as the message could have waited in the queue to that peer. The cache gets
+// one extra heartbeat, because a message may enter it just before a heartbeat.
 func withLongerMessageCache(o Options) pubsub.Option {
 	params := o.Network.rules().meshParams(o)
 	beats := (o.maxQueueWait() + trees.MaxRepairDelay + params.HeartbeatInterval - 1) / params.HeartbeatInterval
@@ -45,8 +45,8 @@ func withLongerMessageCache(o Options) pubsub.Option {
 const lingerTimeout = trees.MaxRepairDelay + time.Second
 
 // A treeRouting connects a trees.Router to the relay, for RoutingTrees. The Router keeps one forwarding tree for each
-// publisher, and a label in each message names its tree. The treeRouting gives the Router the tracer's events and the time,
-// and sends the control messages that the Router returns.
+// publisher, and a label in each message names its tree. The treeRouting gives the Router the tracer's events and the
+// time, and sends the control messages that the Router returns.
 //
 // gossipsub still keeps the mesh, validates, and answers IWANTs. The treeRouting only delays this node's IWANTs and
 // withholds copies. A copy is a message as sent to or received from one peer. To withhold it is to send an IHAVE
@@ -64,7 +64,9 @@ type treeRouting struct {
 }
 
 func newTreeRouting(streams *peerio.Host, o Options) *treeRouting {
-	tr := &treeRouting{streams: streams, createdAt: time.Now(), router: trees.New(o.maxQueueWait() / 2), timerDue: trees.Never}
+	tr := &treeRouting{
+		streams: streams, createdAt: time.Now(), router: trees.New(o.maxQueueWait() / 2), timerDue: trees.Never,
+	}
 	tr.timer = time.AfterFunc(trees.Never, tr.tick)
 	tr.timer.Stop()
 	return tr
@@ -126,7 +128,8 @@ func (tr *treeRouting) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees
 	return label
 }
 
-// copyOf describes a peer's copy for the Router. The copy must still be in t.intake.expected, which has its label.
+// copyOf converts a peer's message to a trees.Copy. The message must still be waiting for validation, because t.intake
+// keeps its label only until then.
 func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
@@ -164,7 +167,8 @@ func (tr *treeRouting) noteAccepted(t *topic, m *pubsub.Message) {
 	}
 }
 
-// send withholds or queues the copy of a valid message for a peer. It returns false if the peer has no link.
+// send withholds or queues the copy of a valid message for a peer. It returns false if there is no outbound queue
+// (link) for the peer.
 func (tr *treeRouting) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	tr.step(func(now time.Duration) []trees.Control {
 		if !tr.stopping && tr.router.Withhold(now, id, trees.Peer(to)) {
@@ -216,14 +220,16 @@ func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 
 // takeControl gives a peer's control messages to the Router, and removes from c what gossipsub must not see. It removes
 // the IHAVE ids that the Router already knows or will request itself, because gossipsub would request a missing message
-// at once and from every peer that announces it. It also removes the IDONTWANTs: with trees they report duplicates,
-// which gossipsub has already sent, and so has no use for.
+// at once and from every peer that announces it. It also removes the IDONTWANTs: with trees they name messages that
+// this node has already sent, so gossipsub has no use for them.
 func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubpb.ControlMessage, joined func(topic string) bool) {
 	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool {
 		if !joined(have.GetTopicID()) {
 			return true
 		}
-		have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool { return r.ReceivedHave(now, from, id) })
+		have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool {
+			return r.ReceivedHave(now, from, id)
+		})
 		return len(have.MessageIDs) == 0
 	})
 	for _, duplicates := range c.Idontwant {

@@ -300,8 +300,8 @@ func (l *listener) sendLabelled(data []byte, label uint64) {
 
 func (l *listener) control(c *pubsubpb.ControlMessage) { l.write(&pubsubpb.RPC{Control: c}) }
 
-// expectRPCs waits for trees.MaxRepairDelay, and compares the RPCs that l has not read yet with want. In want, "message" is
-// followed by the message's label, if any. "have" is an IHAVE, "want" an IWANT, and "close" an IDONTWANT.
+// expectRPCs waits for trees.MaxRepairDelay, and compares the RPCs that l has not read yet with want. In want,
+// "message" is followed by the message's label, if any. "have" is an IHAVE, "want" an IWANT, and "close" an IDONTWANT.
 func (l *listener) expectRPCs(want string) {
 	l.t.Helper()
 	time.Sleep(trees.MaxRepairDelay)

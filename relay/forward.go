@@ -12,15 +12,15 @@ import (
 // forward sends a valid message to the peers that gossipsub chooses, by putting it directly into their links (the
 // outbound queues of package peerio). If gossipsub forwarded the message itself, it would also wake a writer for each
 // peer and encode an RPC that peerio discards. That work is a quarter of the cost of a small message.
-// forward must be called from topic.route, the subscription's filter.
+// forward must be called from topic.route, the message filter that gossipsub runs in its event loop.
 func (r *Relay) forward(m *pubsub.Message) {
 	r.router.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &fanOut{relay: r}})
 	m.Local = true // gossipsub must not send it again
 }
 
 // A fanOut is the publish strategy that forward gives to gossipsub. gossipsub calls AddRPC for each recipient of the
-// message, and the fanOut queues the RPC on that peer's link, unless RoutingTrees withholds it. All returns the RPCs
-// for the peers that have no link yet, which gossipsub then sends itself.
+// message, and the fanOut queues the RPC on that peer's link, unless RoutingTrees sends only an IHAVE instead. All
+// returns the RPCs for the peers that have no link yet, which gossipsub then sends itself.
 type fanOut struct {
 	relay    *Relay
 	unlinked map[peer.ID]*pubsub.RPC

@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// failureTimeout is how long a stage that returns only errors may delay a stop. It is several times hungStageTimeout,
-// so that a slow stage survives a few bad messages.
+// failureTimeout is how long a stage that returns only errors may delay the relay's shutdown. It is several times
+// hungStageTimeout, so that a slow stage survives a few bad messages.
 const failureTimeout = 20 * time.Second
 
 var errGivenUp = errors.New("stage skipped: it kept failing while the relay was stopping")
@@ -54,7 +54,8 @@ func (f *failureStreak) record(began time.Time, err error) {
 	defer f.mu.Unlock()
 	f.spent += min(time.Since(began), time.Since(f.lastCallEnd))
 	f.lastCallEnd = time.Now()
-	// Publish and Join return these errors while the relay stops. A stage that has done its work may pass them on.
+	// ErrNotJoined and ErrClosed are not failures: a working stage gets them from Publish and Join while the relay
+	// stops, and may return them.
 	if err == nil || errors.Is(err, ErrNotJoined) || errors.Is(err, ErrClosed) {
 		f.spent = 0
 	}

@@ -10,19 +10,19 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
-// intake tracks the messages that a topic has started to process and has not yet queued for its handler. It is needed
-// because gossipsub silently drops accepted messages if their topic is left at the same time. The handler then gets
-// those messages from takeAccepted.
+// intake tracks the messages that a topic has started to process and has not yet queued for its handler, the goroutine
+// that passes them to the store and the stages. If this node leaves a topic, gossipsub silently drops the messages that
+// are accepted but not yet queued. The handler gets those messages from takeAccepted instead.
 //
-// A copy is a message as received from one peer. A copy is expected from when gossipsub receives it until gossipsub
-// refuses it or gives it to the validator.
+// A copy is a message as received from one peer. A copy is called "expected" while it waits for validation: from when
+// gossipsub receives it until gossipsub refuses it or gives it to the validator.
 type intake struct {
 	mu       sync.Mutex
 	idle     sync.Cond
 	opened   bool
 	closed   bool
 	underway int                               // validations of peers' copies, and calls of Publish, Receive and Inject
-	expected map[*pubsubpb.Message]trees.Label // the expected copies, each with its label for RoutingTrees
+	expected map[*pubsubpb.Message]trees.Label // each copy's label names its tree, with RoutingTrees
 	accepted map[*pubsub.Message]struct{}      // accepted and not yet queued in the subscription
 }
 
@@ -52,8 +52,8 @@ func (in *intake) isClosed() bool {
 	return in.closed
 }
 
-// begin registers a call that brings in a message, such as Publish, Receive, Inject or skipCopy. It returns false if
-// the intake is not open. If it returns true, the caller must call end.
+// begin registers a call that brings in a message, such as Publish, Receive, Inject or Relay.skipCopy. It returns false
+// if the intake is not open. If it returns true, the caller must call end.
 func (in *intake) begin() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -71,7 +71,7 @@ func (in *intake) expect(m *pubsubpb.Message, label trees.Label) {
 	in.expected[m] = label
 }
 
-// label returns the label that an expected copy arrived with.
+// label returns the label that an expected copy arrived with. With RoutingTrees, a label identifies the publisher.
 func (in *intake) label(m *pubsubpb.Message) trees.Label {
 	in.mu.Lock()
 	defer in.mu.Unlock()

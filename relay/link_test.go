@@ -105,8 +105,8 @@ func sameIdentity(t *testing.T, h host.Host) host.Host {
 	return again
 }
 
-// A node sends its greeting (the RPC with its subscriptions) only after gossipsub has added the peer (Host.NotePeerAdded).
-// Otherwise the peer could answer before gossipsub is able to penalise it.
+// A node sends its greeting (the RPC with its subscriptions) only after gossipsub has added the peer
+// (Host.NotePeerAdded). Otherwise the peer could answer before gossipsub is able to penalise it.
 func TestGreetingFollowsAdmission(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const id = "/gossip"

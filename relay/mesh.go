@@ -87,8 +87,8 @@ func (m *mesh) wait(ctx context.Context, n int, left <-chan struct{}) error {
 	}
 }
 
-// removeDepartedPeers removes from all meshes the peers that have no stream in either direction. gossipsub does so only for a
-// peer to which it had an outbound stream. removeDepartedPeers must be called in gossipsub's event loop.
+// removeDepartedPeers removes from all meshes the peers that have no stream in either direction. gossipsub does so only
+// for a peer to which it had an outbound stream. removeDepartedPeers must be called in gossipsub's event loop.
 func (r *Relay) removeDepartedPeers() {
 	if !r.streams.PeerMayHaveLeft.Load() || !r.streams.PeerMayHaveLeft.Swap(false) {
 		return

@@ -29,11 +29,11 @@ type rules struct {
 	meshParams       func(Options) pubsub.GossipSubParams
 	seenStrategy     timecache.Strategy // whether SeenTTL counts from the first or the last receipt of a message
 	maxTopicsPerPeer int                // how many topics one peer may subscribe to
-	catchUpWindow    time.Duration      // age of the oldest message announced to a new mesh peer; if 0, see catchUpSpan
+	catchUpWindow    time.Duration      // maximum age of a message announced to a new mesh peer; 0: catchUpSpan
 
 	idOmitsTopic     bool // the gossip id is the SHA-256 of a message's bytes
 	scoresPeers      bool // peers keep scores, and penalise unanswered IWANTs and ignored backoffs
-	peersDropBursts  bool // peers drop what they cannot queue, so IWANTs are answered slowly and IHAVEs are repeated
+	peersDropBursts  bool // peers drop what they cannot queue, so this node paces IWANT answers and repeats IHAVEs
 	limitsRPCs       bool // the limit on a message's size applies to the whole RPC
 	usesWakuMessages bool // messages use Waku's hash and need a payload; Meta is at most message.DefaultMaxMeta bytes
 	anonymous        bool // users expect that nobody can tell which messages have the same publisher
@@ -57,7 +57,7 @@ var networks = [...]rules{
 		// With LastSeen, repeated attempts to publish the same bytes on another topic would keep their id in the seen
 		// cache for ever.
 		seenStrategy:     timecache.Strategy_FirstSeen,
-		maxTopicsPerPeer: maxPeerTopics + 1024, // with room for all shards of a cluster
+		maxTopicsPerPeer: maxPeerTopics + 1024, // a Waku cluster has up to 1024 shards, each a topic
 		catchUpWindow:    3 * time.Second,      // as long as gossipsub repeats an announcement
 
 		idOmitsTopic: true, scoresPeers: true, peersDropBursts: true, limitsRPCs: true,

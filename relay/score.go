@@ -71,7 +71,8 @@ type scores struct {
 	lowScoreWarning   lifecycle.Warning // for peers that fall below gossipThreshold
 }
 
-// gossipOptions returns the gossipsub options that the Relay uses itself. Compare GossipOptions, for bare gossipsub.
+// gossipOptions returns the gossipsub options that the Relay uses itself. The exported GossipOptions is for running
+// gossipsub without a Relay.
 func (r *Relay) gossipOptions() []pubsub.Option {
 	options := unscoredOptions(r.opts.Counts, r.opts, r.subscriptionFilter)
 	if !r.rules.scoresPeers {
@@ -80,9 +81,9 @@ func (r *Relay) gossipOptions() []pubsub.Option {
 	if r.backoffs != nil {
 		options = append(options, pubsub.WithPeerFilter(r.backoffs.allows))
 	}
-	// Turn gossipsub's own graylist off. gossipsub would drop an RPC after the tracer has counted its messages as
-	// received, and they would never be counted as delivered or dropped. checkScore drops the RPC before the tracer
-	// sees it.
+	// Turn gossipsub's own graylist off. gossipsub would drop a graylisted peer's RPC after its messages were counted
+	// in Stats.Received, and they would then never be counted as delivered or dropped. checkScore drops such an RPC
+	// before its messages are counted.
 	return append(options, wakuScoring(nil, -math.MaxFloat64),
 		pubsub.WithPeerScoreInspect(r.handleScoreReport, scoreReportInterval))
 }
@@ -137,9 +138,9 @@ func (r *Relay) warnOfLowScores(reported map[peer.ID]float64) {
 	}
 }
 
-// Score returns a peer's gossipsub score, which is up to a second old. ok is false if the
-// peer has none: it does not relay, it has only just connected, or the network does not
-// score peers. A score that is not positive is kept for 10 minutes after a disconnect.
+// Score returns a peer's gossipsub score, which is up to a second old. ok is false if the peer has none: it does not
+// run gossipsub, it has only just connected, or the network does not score peers. A score that is not positive is kept
+// for 10 minutes after a disconnect.
 func (r *Relay) Score(p peer.ID) (score float64, ok bool) {
 	if all := r.scores.latest.Load(); all != nil {
 		score, ok = (*all)[p]
