@@ -53,8 +53,8 @@ func (b *backlog) noteProgress() {
 	b.lastProgress = time.Now()
 }
 
-// withdraw removes a message that the consumer will not see. Unlike done, it does not count as progress.
-func (b *backlog) withdraw() {
+// remove removes a message that the consumer will not see. Unlike done, it does not count as progress.
+func (b *backlog) remove() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.shrink()

@@ -433,9 +433,9 @@ func TestRecoveryIsProgress(t *testing.T) {
 	resumed := time.Now()
 	g.open()
 	n.deliveries.wait(t, "deliveries", 2)
-	n.unvalidated.mu.Lock()
-	defer n.unvalidated.mu.Unlock()
-	if n.unvalidated.lastProgress.Before(resumed) {
+	n.awaitingValidation.mu.Lock()
+	defer n.awaitingValidation.mu.Unlock()
+	if n.awaitingValidation.lastProgress.Before(resumed) {
 		t.Error("validation looks stalled while the handler makes progress")
 	}
 }

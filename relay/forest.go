@@ -128,12 +128,13 @@ func (tr *treeRouting) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees
 	return label
 }
 
-// copyOf converts a peer's message to a trees.Copy. The message must still be waiting for validation, because t.intake
-// keeps its label only until then.
+// copyOf converts a peer's message to a trees.Copy. The message must still be waiting for validation, because its
+// label is kept only until then.
 func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
 
+// noteReading tells the Router that a peer's message has begun to arrive or, if begun is false, is read completely.
 func (tr *treeRouting) noteReading(from peer.ID, begun bool) {
 	tr.step(func(now time.Duration) []trees.Control {
 		tr.router.Reading(now, trees.Peer(from), begun)

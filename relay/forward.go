@@ -19,8 +19,8 @@ func (r *Relay) forward(m *pubsub.Message) {
 }
 
 // A fanOut is the publish strategy that forward gives to gossipsub. gossipsub calls AddRPC for each recipient of the
-// message, and the fanOut queues the RPC on that peer's link, unless RoutingTrees sends only an IHAVE instead. All
-// returns the RPCs for the peers that have no link yet, which gossipsub then sends itself.
+// message, and the fanOut queues the RPC on that peer's link, unless RoutingTrees sends only an IHAVE instead. The
+// method All returns the RPCs for the peers that have no link yet, which gossipsub then sends itself.
 type fanOut struct {
 	relay    *Relay
 	unlinked map[peer.ID]*pubsub.RPC

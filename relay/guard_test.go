@@ -33,7 +33,7 @@ func (s bufferStream) Write(b []byte) (int, error) { return s.bytes.Write(b) }
 func TestGuardPaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{PeerRate: 1000}.withDefaults()
-		r := &Relay{opts: o, unvalidated: newBacklog(1, 0), validating: newBacklog(1, 0)}
+		r := &Relay{opts: o, awaitingValidation: newBacklog(1, 0), validating: newBacklog(1, 0)}
 		w := &rawPeer{t: t, stream: bufferStream{bytes: new(bytes.Buffer)}}
 		in := bufio.NewReader(peerio.Frames(t.Context(), w.stream, o.MaxRPCSize, r.newReader("peer", newGuard(nil, o).account("peer"))))
 		read := func(messages, size int) time.Duration {

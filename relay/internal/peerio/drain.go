@@ -25,7 +25,7 @@ func (h *Host) Drain() {
 	h.mu.Unlock()
 	links := h.allLinks()
 	for _, l := range links {
-		h.endLinkIfUnclaimed(l)
+		h.endLinkIfUnclaimed(l) // l has no writer unless gossipsub has called NewStream for it
 		l.finish()
 	}
 	for _, l := range links {

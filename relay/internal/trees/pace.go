@@ -32,8 +32,8 @@ func (r *Router) maxRequestIDs(now time.Duration, p Peer) int {
 	return max(pace.maxNextIDs, initialRequestIDs)
 }
 
-// isOutstanding reports whether the latest request in pace is not fully answered yet. A request that is older than
-// maxDelay counts as lost.
+// isOutstanding reports whether the latest request in pace is not fully answered yet. A request counts as lost once
+// it is older than maxDelay, the longest time for which the Router postpones a request.
 func (r *Router) isOutstanding(now time.Duration, pace pace) bool {
 	return len(pace.unanswered) > 0 && now-pace.askedAt <= r.maxDelay
 }

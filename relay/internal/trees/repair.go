@@ -47,7 +47,8 @@ func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	m := r.messages[id]
 	l := r.links[to]
 	// This node's own messages (m.From == "") are never withheld. No other node has them yet, and a slow link can
-	// hold Relay.Publish back only if they are queued on that link.
+	// exert backpressure on Relay.Publish only if they are queued on that link. Other messages are withheld only if
+	// the peer has closed their route, that is, asked for mere announcements of that publisher's messages on the topic.
 	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPendingIDs || !l.closedByPeer.has(m.route) {
 		return false
 	}

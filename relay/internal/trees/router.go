@@ -75,7 +75,7 @@ type Router struct {
 	paces          map[Peer]pace          // limits the requests to each peer that was asked lately
 	readingSince   map[Peer]time.Duration // for each peer, when the message that is being read began to arrive
 	congestedUntil time.Duration          // see isCongested
-	maxDelay       time.Duration          // longest time from an announcement to the request
+	maxDelay       time.Duration          // how long the request for an announced message may be postponed
 }
 
 // A message is the Router's record of a message that has arrived lately.
@@ -167,7 +167,7 @@ func (r *Router) Arrived(now time.Duration, c Copy) {
 		m.isAnswer = w.firstAsked == c.From && (!closed || closedAt < w.firstAskedAt)
 		m.isDelayed = w.firstAsked != c.From && !r.isOutstanding(now, r.paces[c.From])
 		delete(r.wantByID, c.ID)
-		r.noteLateCopy(now, c.From)
+		r.noteLateCopy(now, c.From) // a copy that comes after an announcement may indicate congestion
 	}
 	r.noteAnswer(now, c)
 	r.messages[c.ID] = m
