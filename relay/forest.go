@@ -128,8 +128,8 @@ func (tr *treeRouting) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees
 	return label
 }
 
-// copyOf converts a peer's message to a trees.Copy. The message must still be waiting for validation, because its
-// label is kept only until then.
+// copyOf converts a peer's message to a trees.Copy. The message must still be waiting for validation, because
+// t.intake keeps its label only during that wait.
 func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }

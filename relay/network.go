@@ -29,7 +29,7 @@ type rules struct {
 	meshParams       func(Options) pubsub.GossipSubParams
 	seenStrategy     timecache.Strategy // whether SeenTTL counts from the first or the last receipt of a message
 	maxTopicsPerPeer int                // how many topics one peer may subscribe to
-	catchUpWindow    time.Duration      // maximum age of a message announced to a new mesh peer; 0 means catchUpSpan
+	catchUpWindow    time.Duration      // maximum age of messages announced to a new mesh peer; if 0, see catchUpSpan
 
 	idOmitsTopic     bool // the gossip id is the SHA-256 of a message's bytes
 	scoresPeers      bool // peers keep scores, and penalise unanswered IWANTs and ignored backoffs

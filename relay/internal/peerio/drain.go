@@ -38,8 +38,8 @@ func (h *Host) Drain() {
 	h.writers.Wait()
 }
 
-// waitUntilRead waits for l to end. After l.finish, that happens when the peer has read everything or is gone. If it
-// gives up, it returns how many messages the peer may not have read.
+// waitUntilRead waits for l to end. After l.finish, that happens when the peer has read everything or is gone. If
+// waitUntilRead gives up, it returns how many messages the peer may not have read.
 func (l *link) waitUntilRead(ctx context.Context) (unread int) {
 	for l.ctx.Err() == nil {
 		l.mu.Lock()

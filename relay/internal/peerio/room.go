@@ -18,7 +18,7 @@ type Backlog struct {
 	Stalled time.Duration // for how long the queue has had work and nothing was written
 	Drops   uint64        // messages that were Refused or Lost
 
-	// held is what the queue holds, and room is the limit on it. urgentRoom is the limit for callers that cannot wait.
+	// held is what the queue holds. HasRoom compares it with room or, for a caller that cannot wait, with urgentRoom.
 	held, room, urgentRoom Load
 }
 
@@ -33,7 +33,7 @@ func (b Backlog) HasRoom(ahead Load, urgent bool) bool {
 }
 
 // backlog drops the expired messages and returns the queue's state. Unless roomFreed is nil, it is notified once, when
-// a write leaves the queue under half of its limit.
+// after a write the queue holds less than half of what Backlog.HasRoom allows.
 func (q *queue) backlog(roomFreed chan<- struct{}) Backlog {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -3,7 +3,7 @@ package trees
 import "time"
 
 const (
-	initialRequestIDs = 1           // ids in a first request; one message may fill a link for seconds
+	initialRequestIDs = 1           // a first request has one id, because one message may fill a link for seconds
 	slowPeerDuration  = time.Minute // how long a peer counts as slow after an answer that took over retryDelay
 )
 
