@@ -34,7 +34,7 @@ type ReadyReporter interface {
 
 // A Checker can check the structure of its database. node.VerifyArchive reports the findings.
 type Checker interface {
-	// Check returns the faults in the database's structure, and changes nothing. [Verify] checks the single rows.
+	// Check returns the faults in the database's structure, and changes nothing. [Verify] checks each row.
 	Check(context.Context) (findings []string, err error)
 }
 
