@@ -21,8 +21,8 @@ import (
 // messages_claims and an advisory lock. A rival is the claim of a node with a different retention.
 //
 // A node counts as running while its row's lease has not expired and it holds the lock. Both tests are needed. A killed
-// process loses the lock at once. The session of a machine that has vanished may keep the lock for hours, but the
-// lease expires.
+// process loses the lock at once. If a machine loses power or its network, its database session may keep the lock for
+// hours, but the lease expires.
 //
 // A rival that is not running counts as ended, although its node may only have lost its connection, and with it the
 // lock. So an ended rival does not keep this node from starting, but it delays this node's deletions.
@@ -50,11 +50,11 @@ func (o Options) gracePeriod() time.Duration   { return o.Timeout / 2 }  // 5 s,
 func (o Options) leaseDuration() time.Duration { return 3 * o.Timeout }  // 30 s
 
 const (
-	// runningSQL and differsSQL are conditions on a row of messages_claims: its node is running, and its retention
-	// differs from this node's.
-	runningSQL = `(renewed + lease > now() AND id IN (SELECT classid::bigint << 32 | objid::bigint FROM pg_locks
+	// nodeRunningSQL and otherRetentionSQL are conditions on a row of messages_claims: its node is running, and its
+	// retention differs from this node's. pg_locks shows a 64-bit lock key as classid and objid, with objsubid 1.
+	nodeRunningSQL = `(renewed + lease > now() AND id IN (SELECT classid::bigint << 32 | objid::bigint FROM pg_locks
 		WHERE locktype = 'advisory' AND objsubid = 1 AND granted))`
-	differsSQL = `(retain_age, retain_count, retain_bytes) <> (@age, @count, @bytes)`
+	otherRetentionSQL = `(retain_age, retain_count, retain_bytes) <> (@age, @count, @bytes)`
 
 	// Starts are serialized, so that exactly one of two starting nodes with different retentions is refused.
 	serializeStartsSQL = `SELECT pg_advisory_xact_lock('messages_claims'::regclass::oid::int, 0)`
@@ -62,20 +62,21 @@ const (
 	// writeClaimSQL inserts or renews this node's row. A starting node writes nothing if a rival is running. A node
 	// that has already started writes its row even then, so that the rival stops deleting.
 	writeClaimSQL = `INSERT INTO messages_claims SELECT @id, @node, @age, @count, @bytes, now(), now(), @lease
-	WHERE NOT @starting OR NOT EXISTS (SELECT FROM messages_claims WHERE ` + differsSQL + ` AND ` + runningSQL + `)
+	WHERE NOT @starting OR NOT EXISTS (SELECT FROM messages_claims WHERE ` + otherRetentionSQL +
+		` AND ` + nodeRunningSQL + `)
 	ON CONFLICT (id) DO UPDATE SET renewed = now()`
 
 	// rivalsSQL lists the rivals. Its last column is rival.mayReconnect: after the database server has restarted, a
 	// rival has the duration of its lease to reconnect.
-	rivalsSQL = `SELECT node, retain_age, retain_count, retain_bytes, lease, ` + runningSQL + `,
+	rivalsSQL = `SELECT node, retain_age, retain_count, retain_bytes, lease, ` + nodeRunningSQL + `,
 		coalesce(since < (SELECT since FROM messages_claims WHERE id = @id), TRUE) AS first,
 		renewed < pg_postmaster_start_time() AND now() < pg_postmaster_start_time() + lease
-	FROM messages_claims WHERE ` + differsSQL + ` ORDER BY since`
+	FROM messages_claims WHERE ` + otherRetentionSQL + ` ORDER BY since`
 
-	deleteEndedRivalsSQL = `DELETE FROM messages_claims WHERE ` + differsSQL + ` AND NOT ` + runningSQL
+	deleteEndedRivalsSQL = `DELETE FROM messages_claims WHERE ` + otherRetentionSQL + ` AND NOT ` + nodeRunningSQL
 
 	// Expired claims with this node's retention block nobody, but they would pile up: each crash leaves one.
-	deleteExpiredSQL = `DELETE FROM messages_claims WHERE NOT ` + differsSQL + ` AND renewed + lease < now()`
+	deleteExpiredSQL = `DELETE FROM messages_claims WHERE NOT ` + otherRetentionSQL + ` AND renewed + lease < now()`
 )
 
 func newClaim(config *pgx.ConnConfig, o Options, r archive.Retention) *claim {
@@ -144,7 +145,8 @@ func (c *claim) renewLoop(ctx context.Context) {
 	}
 }
 
-// renew renews the claim and checks for rivals. Its results are those of Database.MayPrune.
+// renew renews the claim and checks for rivals. It returns 0 and nil if this node may delete messages. A positive wait
+// means that an ended rival may still reconnect: the caller must not delete yet, and must call again after wait.
 func (c *claim) renew(ctx context.Context) (wait time.Duration, err error) {
 	select {
 	case c.sem <- struct{}{}:
@@ -186,7 +188,7 @@ func (c *claim) renew(ctx context.Context) (wait time.Duration, err error) {
 		defer cancel()
 		_, err = c.conn.Exec(ctx, deleteEndedRivalsSQL, c.arguments(false))
 	}
-	// The caller must ask again even after the delete, because a rival may have reconnected just before it.
+	// The caller must call again even if the claims were deleted: a rival may have reconnected just before that.
 	return c.options.renewInterval() / 4, err
 }
 
@@ -208,7 +210,7 @@ func (c *claim) writeAndListRivals(ctx context.Context, starting bool) (rivals [
 		if c.conn, err = pgx.ConnectConfig(ctx, c.config); err != nil {
 			return nil, err
 		}
-		// The lock is shared, because this node's previous session may still hold it.
+		// Take the lock in shared mode, because this node's previous session may still hold it.
 		batch.Queue("SELECT pg_advisory_lock_shared($1)", c.id)
 	}
 	arguments := c.arguments(starting)

@@ -14,14 +14,15 @@ import (
 // ErrRetention means that another node runs on the database with another retention.
 var ErrRetention = errors.New("retention conflict")
 
-// A rival is a row of messages_claims that belongs to a node with a different retention. See claim.
+// A rival is another node's claim with a different retention. A claim is the row in messages_claims with which a node
+// announces its retention.
 type rival struct {
 	nodeName     string
 	retention    archive.Retention
-	lease        time.Duration
-	running      bool
-	isOlder      bool // the rival's claim is older than this node's
-	mayReconnect bool // the database server has just restarted, and the rival may still reconnect
+	lease        time.Duration // how long the claim stays valid after each renewal
+	running      bool          // the lease has not expired, and the node holds its advisory lock
+	isOlder      bool          // the rival's claim is older than this node's
+	mayReconnect bool          // the database server has just restarted, and the rival may still reconnect
 }
 
 // scanRival scans a row of rivalsSQL.
