@@ -25,7 +25,7 @@ func newArchive(t testing.TB, b archive.Backend, o archive.Options) *archive.Arc
 	return a
 }
 
-// numberedRows returns the row Numbered(i, i, 8) for each i in [from, to), so row i has the timestamp i.
+// numberedRows returns a row for each i in [from, to). Row i has the timestamp i and an 8-byte payload that holds i.
 func numberedRows(from, to int) (rows []archive.Row) {
 	for i := from; i < to; i++ {
 		rows = append(rows, Numbered(uint64(i), int64(i), 8))
@@ -93,9 +93,9 @@ func exercisePages(t *testing.T, b archive.Backend) {
 	})
 }
 
-// exercisePagination runs the pagination cases of nwaku's archive in both directions. They come from
-// tests/waku_archive/test_driver_queue_pagination.nim in logos-messaging/logos-delivery. It also covers the cases of
-// nwaku#471: an archive with one message, and one with fewer messages than a page.
+// exercisePagination runs, in both directions, the pagination cases of nwaku, the Nim implementation of Waku. They come
+// from tests/waku_archive/test_driver_queue_pagination.nim in logos-messaging/logos-delivery. It also covers the cases
+// of the issue nwaku#471: an archive with one message, and one with fewer messages than a page.
 func exercisePagination(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	stored := 0
@@ -192,7 +192,7 @@ func exerciseTimeRangePages(t *testing.T, b archive.Backend) {
 }
 
 // exerciseEqualTimestamps pages through 500 messages that have exactly the same timestamp
-// (leapmux#287).
+// (a case from another project's issue, leapmux#287).
 func exerciseEqualTimestamps(t *testing.T, b archive.Backend) {
 	var rows []archive.Row
 	for i := range 500 {
@@ -208,8 +208,9 @@ func exerciseEqualTimestamps(t *testing.T, b archive.Backend) {
 	}
 }
 
-// exerciseInsertsBetweenPages reads one page and then inserts rows on both sides of the cursor (OpenWA#1479). The
-// later pages must repeat no row. They must have the new rows ahead of the cursor, and not those behind it.
+// exerciseInsertsBetweenPages reads one page and then inserts rows on both sides of the cursor. The later pages must
+// repeat no row. They must have the new rows ahead of the cursor, and not those behind it. The case comes from another
+// project's issue, OpenWA#1479.
 func exerciseInsertsBetweenPages(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	rows := numberedRows(0, 40)

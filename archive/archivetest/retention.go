@@ -16,9 +16,9 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// exerciseRetentionCount checks that a Count of 5 keeps exactly the 5 newest of 7 messages. Count corresponds to
-// nwaku's capacity policy (nwaku#1885). The test also checks that with Bytes below the size of one message, Prune
-// deletes everything and ends.
+// exerciseRetentionCount checks that Retention.Count 5 keeps exactly the 5 newest of 7 messages. Count corresponds to
+// the capacity policy of nwaku, the Nim implementation of Waku (issue nwaku#1885). The test also checks that with Bytes
+// below the size of one message, Prune deletes everything and ends.
 func exerciseRetentionCount(t *testing.T, b archive.Backend) {
 	rows := numberedRows(0, 7)
 	keepFive := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 5}})

@@ -12,7 +12,7 @@ import (
 // copyChunkBytes is how much Copy copies between two checks of its context.
 const copyChunkBytes = 8 << 20
 
-// Copy copies the first end bytes of a segment to a new file in another Dir, to, whose folder must exist. It fsyncs the
+// Copy copies a segment file, up to the offset end, into the folder of to, which must exist. It creates and fsyncs the
 // copy. It returns false if the segment does not exist. progress is called with the size of each copied chunk.
 func (d *Dir) Copy(
 	ctx context.Context, to *Dir, segment, end int64, progress func(bytes int64),
@@ -39,7 +39,7 @@ func (d *Dir) Copy(
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		// The segment is shorter than end. Pad the copy with zeros: the missing payloads read as damaged there too.
+		// The segment is shorter than end. Pad the copy with zeros, so the missing payloads still read as damaged.
 		err = truncate(out.Name(), end)
 	}
 	if err == nil {

@@ -60,8 +60,8 @@ func heapBuffer() (b []byte, free func() error) {
 	return aligned(make([]byte, bufferBytes+Block), Block), func() error { return nil }
 }
 
-// aligned returns bufferBytes bytes of memory, starting at an address that is a multiple of align. len(memory) must be
-// at least bufferBytes+align.
+// aligned returns a subslice of memory that has bufferBytes bytes and starts at an address that is a multiple of align.
+// len(memory) must be at least bufferBytes+align.
 func aligned(memory []byte, align int) []byte {
 	skip := align - int(uintptr(unsafe.Pointer(unsafe.SliceData(memory)))%uintptr(align))
 	return memory[skip : skip+bufferBytes : skip+bufferBytes]
@@ -72,7 +72,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Checksum returns the CRC-32C of a payload.
 func Checksum(payload []byte) uint32 { return crc32.Checksum(payload, castagnoli) }
 
-// Dir is a folder of segments.
+// Dir is a folder of segments. A segment is a numbered file to which payloads are appended.
 type Dir struct {
 	path     string
 	syncFile func(name string) error // SyncFile, except in tests
@@ -230,7 +230,7 @@ func (d *Dir) writeDirect(offset int64, payloads [][]byte) error {
 
 // Sync fsyncs the given segments and their directory entries. Appends can continue meanwhile. A segment that this Dir
 // has written is fsynced through the descriptor that wrote it, so that Sync needs no new descriptor and sees every
-// write error. After an error that does not wrap [ErrUnsynced], all is as it was, and Sync may be called again.
+// write error. An error that does not wrap [ErrUnsynced] changes nothing, and Sync may be called again.
 func (d *Dir) Sync(numbers ...int64) error {
 	for _, n := range numbers {
 		if err := d.syncSegment(n); err != nil {

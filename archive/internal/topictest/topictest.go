@@ -80,7 +80,7 @@ func Selections() map[string]archive.Selection {
 	return bothDirections
 }
 
-// RequireSame fails the test unless b and model return the same keys for s, and none of b's rows is damaged.
+// RequireSame fails the test unless b returns the same keys for s as the reference backend model, and no damaged row.
 func RequireSame(t *testing.T, b, model archive.Backend, s archive.Selection) {
 	t.Helper()
 	got, err := b.Select(t.Context(), s)
