@@ -33,11 +33,11 @@ func (o *testOutput) String() string {
 // statusLine matches the lines in which go test reports an outcome, as opposed to the messages of a test.
 var statusLine = regexp.MustCompile(`^\s*(--- FAIL: |FAIL\b|PASS$|exit status \d+$|$)`)
 
-// maxMessageLength limits the characters of a test's message in the evidence, which a failure prints on one screen.
+// maxMessageLength limits the characters that firstMessage returns, so that the report of a failure fits one screen.
 const maxMessageLength = 200
 
 // firstMessage returns the first message of a test or its subtests as one line, or "" if it printed none. A message
-// includes the more deeply indented lines that follow it. If test is "", the message is the first of the package.
+// includes the more deeply indented lines that follow it. If test is "", it returns the package's first message.
 func (o *testOutput) firstMessage(test string) string {
 	ofTest := testOutput{slices.DeleteFunc(slices.Clone(o.events), func(event testEvent) bool {
 		topLevelTest, _, _ := strings.Cut(event.Test, "/")

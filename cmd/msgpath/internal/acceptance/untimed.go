@@ -13,16 +13,18 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// UntimedName is the name of criterion 7. If it fails after an invalid timed run, its evidence has that run's cause.
+// UntimedName is the name of the criterion that checks the untimed runs: extra benchmark runs whose times are not used.
+// If a timed run was invalid and this criterion fails, its evidence names the cause, a write to a shared message.
 const UntimedName = "No stage writes to a shared message, and untimed runs are valid and add no work"
 
-// untimedOptions returns the options of criterion 7's runs. They are the runs of make lock, so they include what the
-// timed runs lack: Waku mode, light clients and a forwarding node. Shorter runs would not do, because work on a node's
-// first messages would then be a rise that no lock can record.
+// untimedOptions returns the options of the untimed runs. "make lock" uses the same runs to write msgpath.lock, the
+// file of expected counts per message. They include what the timed runs lack: Waku mode, light clients and a forwarding
+// node. The runs must not be shorter: work done only for a node's first messages would then raise the counts per
+// message above any that "make lock" records.
 //
-// They also turn on relay.Options.CheckSharing. A node's stages, such as its validators and consumers, share each
-// message, so none of them may write to it. That check is off in the timed runs, because it reads each message before
-// and after every stage.
+// The options also turn on relay.Options.CheckSharing. A node's stages, such as its validators and consumers, share
+// each message, so none of them may write to it. That check is off in the timed runs, because it reads each message
+// before and after every stage.
 func untimedOptions() bench.Options {
 	o := bench.CountsOptions()
 	o.Cold = true
@@ -47,10 +49,11 @@ func checkUntimedRuns(ctx context.Context, o bench.Options, timed *verdict.Recor
 }
 
 // judgeUntimedRuns fails if a stage wrote to a shared message, if an untimed run is invalid, or if the untimed runs
-// lack a series of lock or exceed its counts. Any invalid run fails, because a write outside the stages has no name,
-// and shows only as an altered or missing message.
+// exceed the counts in lock or lack one of its series (one scenario on one variant of the code). A run that is invalid
+// for any reason fails, because CheckSharing cannot attribute a write that happens outside the stages. Such a write
+// shows only as an altered or missing message.
 //
-// If the timed runs have failed in the same way, the outcome is NOT RUN, so that the benchmark gives the cause once.
+// If the timed runs have failed in the same way, the outcome is NOT RUN, so that the cause is not reported twice.
 func judgeUntimedRuns(untimed, timed, lock *verdict.Record) result {
 	for _, run := range untimed.Runs {
 		switch {
@@ -71,14 +74,14 @@ func judgeUntimedRuns(untimed, timed, lock *verdict.Record) result {
 			len(untimed.Runs))
 	case compared.Exit != verdict.ExitFailed: // as in a build without counters
 		return notRun("the untimed runs cannot be compared with msgpath.lock: %s", headline)
-	case hasInvalidRun(timed) || failsOwnSeries(timed, lock):
+	case hasInvalidRun(timed) || failsAgainstLock(timed, lock):
 		return notRun("the timed runs have failed already, and the untimed runs fail against msgpath.lock too: %s", headline)
 	}
 	return fail("%s; if that is intended, run make lock", headline)
 }
 
-// failsOwnSeries reports whether r fails the comparison with those series of lock that r has.
-func failsOwnSeries(r, lock *verdict.Record) bool {
+// failsAgainstLock reports whether r fails the comparison with lock. It ignores the series in lock that r did not run.
+func failsAgainstLock(r, lock *verdict.Record) bool {
 	ran := r.Series()
 	expected := lock.Only(func(s verdict.Series, _ int) bool { return slices.Contains(ran, s) })
 	return diff.Compare(expected, *r, diff.Options{}).Exit == verdict.ExitFailed
