@@ -22,7 +22,7 @@ const UntimedName = "No stage writes to a shared message, and untimed runs are v
 // node. The runs must not be shorter: work done only for a node's first messages would then raise the counts per
 // message above any that "make lock" records.
 //
-// The options also turn on relay.Options.CheckSharing. A node's stages, such as its validators and consumers, share
+// bench.CountsOptions turns on relay.Options.CheckSharing. A node's stages, such as its validators and consumers, share
 // each message, so none of them may write to it. That check is off in the timed runs, because it reads each message
 // before and after every stage.
 func untimedOptions() bench.Options {
