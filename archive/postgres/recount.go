@@ -7,9 +7,9 @@ import (
 )
 
 // recountSQL corrects the running totals in messages_size ("noted") if their count differs from the number of rows in
-// messages ("held"). The totals are spread over rows called shards, and the difference is added to shard 0. That
-// happens within one snapshot, so nodes may write meanwhile. The advisory lock keeps two nodes from both adding the
-// difference. The statement computes each row's size, because the value in the size column may be damaged on disk.
+// messages ("held"). The totals are spread over rows called shards. The statement computes the difference and adds it
+// to shard 0 within one snapshot, so nodes may write meanwhile. The advisory lock keeps two nodes from both adding the
+// difference. Each row's size is computed, because the value in the size column may be damaged on disk.
 const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on;
 	SELECT pg_advisory_xact_lock('messages_size'::regclass::oid::int, 0);
 	WITH noted AS (SELECT sum(messages) AS n, sum(bytes) AS size FROM messages_size WHERE shard >= 0),

@@ -12,8 +12,9 @@ import (
 // copyChunkBytes is how much Copy copies between two checks of its context.
 const copyChunkBytes = 8 << 20
 
-// Copy copies a segment file, up to the offset end, into the folder of to, which must exist. It creates and fsyncs the
-// copy. It returns false if the segment does not exist. progress is called with the size of each copied chunk.
+// Copy copies a segment, up to the offset end, from d to another Dir, to. That Dir's folder must exist, and must not
+// have the segment yet. Copy fsyncs the new file. It returns false if d does not have the segment. progress is called
+// with the size of each copied chunk.
 func (d *Dir) Copy(
 	ctx context.Context, to *Dir, segment, end int64, progress func(bytes int64),
 ) (found bool, err error) {
