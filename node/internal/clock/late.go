@@ -9,11 +9,11 @@ import (
 
 // The archive refuses a message whose age (time of arrival minus timestamp) exceeds a duration called the window.
 // A message looks old if it has waited in a queue, but also if its publisher's clock is behind. Only the first case
-// counts as late, and it has two signs. A queue holds many bytes. A queue also takes time to fill, so with a window
-// of 20 s the ages pass through 5, 10 and 15 s before they exceed 20 s.
+// counts as late. Two signs point to a queue: the old messages add up to many bytes, and the ages rise gradually while
+// the queue fills. With a window of 20 s, they pass through 5, 10 and 15 s before they exceed 20 s.
 const (
 	periodDuration   = 10 * time.Second   // messages are counted for this long, and then the counts are evaluated
-	periodTimeout    = 3 * periodDuration // a period's counts are discarded if it lasts longer, for lack of messages
+	periodTimeout    = 3 * periodDuration // if no message ends a period in this time, its counts are discarded
 	minLateBytes     = 64 << 10           // a period with fewer bytes of late messages does not count as late
 	maxQueueFillTime = time.Hour          // a slower rise in age is taken for clock drift, which takes days
 	numQuarters      = 4                  // ages are counted by quarters of the window
@@ -35,7 +35,8 @@ type lateness struct {
 	seenQuarters [numQuarters]bool // the quarters that have had a message since the last fresh period began
 	lastFreshAt  time.Time         // when the last fresh period ended
 
-	// delay is 0 unless messages are late. Then it is the age of the previous period's last message, at least window.
+	// delay is 0 unless messages are late. Then it is the age of the previous period's last message, or window if that
+	// is larger.
 	delay time.Duration
 }
 

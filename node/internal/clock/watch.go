@@ -15,12 +15,12 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// evidenceTTL is how long after the last refused message the clock is still suspected of being wrong. It is also how
-// long PeerTime follows the timestamp of the last message that the node published.
-const evidenceTTL = time.Minute
+// observationTTL is how long an observed timestamp stays relevant. The clock is suspected of being wrong for this long
+// after the last refused message, and PeerTime uses the timestamp of the node's last published message for this long.
+const observationTTL = time.Minute
 
-// A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong. Its exported fields
-// may be changed before its first use.
+// A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong, so that its archive
+// refuses all messages as too old or too new. The exported fields may be changed before the first use.
 type Watch struct {
 	Patience time.Duration    // how long all messages must have been refused before peers are asked for their time
 	Repeat   time.Duration    // the interval at which peers are asked again
@@ -39,7 +39,7 @@ type Watch struct {
 	hasSuspicion   atomic.Bool   // mirrors suspicion != nil, so that messages inside the window need no lock
 
 	mu              sync.Mutex
-	suspicion       *suspicion    // nil if the last message from a peer was inside the window, or is past evidenceTTL
+	suspicion       *suspicion    // nil if peers' last message was inside the window or is past observationTTL
 	lastPublishedAt time.Time     // when the node last published a message with a timestamp
 	publishedAhead  time.Duration // how far that timestamp was ahead of the clock
 }
@@ -95,7 +95,7 @@ func New(window time.Duration, logger *slog.Logger) *Watch {
 }
 
 // Observe records the timestamp of a message that came by gossip or that the node published. The relay has already
-// decoded the message, so Observe causes no further decode that package counters would have to count.
+// decoded the message, so env.Message returns a cached result and needs no counters.Site to count a decode under.
 func (w *Watch) Observe(env *message.Envelope) {
 	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
 		arrival := env.Arrival()
@@ -109,7 +109,7 @@ func (w *Watch) Observe(env *message.Envelope) {
 // observeTimestamp compares a message's timestamp with its time of arrival. For the node's own message it records the
 // difference for PeerTime. Any other message starts, extends or ends the suspicion.
 func (w *Watch) observeTimestamp(timestamp int64, arrival message.Arrival) {
-	isOwn := arrival.From == "" && !w.Forwards
+	isOwn := arrival.From == "" && !w.Forwards // From is "" for a message that this node published
 	if arrival.At == 0 || !isOwn && w.window == 0 {
 		return
 	}
@@ -155,7 +155,7 @@ func (w *Watch) endSuspicion(reason string) {
 func (w *Watch) PeerTime() time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.lastPublishedAt) < evidenceTTL {
+	if time.Since(w.lastPublishedAt) < observationTTL {
 		return w.Now().Add(w.publishedAhead)
 	}
 	return w.Now()
@@ -185,14 +185,14 @@ func (w *Watch) run(ctx context.Context, ask func(context.Context) Skew) {
 }
 
 // dueSuspicion returns the suspicion if it is time to ask peers, and otherwise nil. It ends a suspicion that has
-// had no message for evidenceTTL.
+// had no message for observationTTL.
 func (w *Watch) dueSuspicion() *suspicion {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.suspicion
 	switch {
 	case s == nil:
-	case time.Since(s.lastMessageAt) >= evidenceTTL:
+	case time.Since(s.lastMessageAt) >= observationTTL:
 		w.endSuspicion("no messages arrive")
 	case time.Since(s.firstMessageAt) >= w.Patience && time.Since(s.askedAt) >= w.Repeat:
 		return s

@@ -7,8 +7,8 @@
 // a consumer on the Server's own node has accepted it into its [Inbox].
 //
 // Store-sync itself is too slow for confirmations. It leaves out the newest messages and limits its sessions, which
-// would hold up a sender that allows only so many unconfirmed messages. Only a node that runs store-sync serves this
+// would hold up a sender that caps its number of unconfirmed messages. Only a node that runs store-sync serves this
 // protocol, because a consumer must be able to fetch what was confirmed.
 //
-// The archive's copy of a message counts only once its timestamp is no more than a minute in the future.
+// A message whose timestamp is more than a minute in the future is not yet confirmed by being in the archive.
 package confirm

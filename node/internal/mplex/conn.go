@@ -15,7 +15,7 @@ import (
 const ID = "/mplex/6.7.0"
 
 const (
-	maxStreams = 1024 // how many of the open streams one side may have opened
+	maxStreams = 1024 // limit on open streams, counted separately for those that each side has opened
 
 	// maxSendQueueLen bounds conn.sendQueue. maxStreams does not, because a stream that has ended stays in that queue
 	// until its last frame is sent.
@@ -62,13 +62,13 @@ type conn struct {
 	sendQueueGrew   sync.Cond
 	progress        sync.Cond // signalled when buffer memory is released or frames are written
 
-	span             network.ResourceScopeSpan
-	reservedMemory   int // bytes in the streams' receive buffers, reserved in span
+	span             network.ResourceScopeSpan // the connection's account with libp2p's resource manager
+	reservedMemory   int                       // bytes in the streams' receive buffers, reserved in span
 	streams          map[streamID]*stream
 	numLocalStreams  int // how many entries of streams this side opened
 	nextStreamNumber uint64
 	acceptQueue      []*stream // streams that the peer opened and AcceptStream has not yet returned
-	sendQueue        []*stream // streams with something to send, in the order of their turns
+	sendQueue        []*stream // streams with something to send, served round-robin
 	sending          bool      // send is writing frames to raw
 	err              error     // why the connection ended
 }
