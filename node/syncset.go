@@ -33,8 +33,8 @@ type syncSetUpdater struct {
 	logger          *slog.Logger
 	refreshRequests chan chan struct{} // from refresh; run closes each received channel once the set is up to date
 
-	// scannedTopics has the topics that the last scan looked for, or is nil if that scan failed. The keys of
-	// other topics may be in the set with the topic "".
+	// scannedTopics has the topics that the last scan looked for, or is nil if that scan failed. A message on another
+	// topic may be in the set with the topic "", which means unknown.
 	scannedTopics map[string]bool
 	pauseUntil    time.Time // before this time, update scans only for a newly joined topic
 }
@@ -80,9 +80,12 @@ func (u *syncSetUpdater) run(ctx context.Context, joined func() []string) {
 	}
 }
 
-// update scans the archive in two cases: a topic was newly joined and the set has keys without a topic, which may
-// belong to it; or a shared archive has a different number of messages than the set. Before u.pauseUntil, update
-// scans only in the first case, and only if the last scan succeeded.
+// update scans the archive in two cases:
+//
+//   - A topic was newly joined, and the set has keys of unknown topic, which may belong to the new topic.
+//   - A shared archive has a different number of messages than the set.
+//
+// Before u.pauseUntil, update scans only in the first case, and only if the last scan succeeded.
 func (u *syncSetUpdater) update(ctx context.Context, joined []string) error {
 	pauseIsOver := time.Now().After(u.pauseUntil)
 	mayHaveKeysOfNewTopic := u.hasUnscannedTopic(joined) && slices.Contains(u.set.Topics(), "")
@@ -157,8 +160,8 @@ func (u *syncSetUpdater) scan(ctx context.Context, topics []string) error {
 }
 
 // readKeysAndDropLost calls visit with each key in the archive, and then deletes from the sync set the keys that are no
-// longer in the archive. The next sync session fetches their messages again. Archive.Lost marks them, so that the
-// application does not get them a second time.
+// longer in the archive. The next sync session fetches their messages again. Archive.Lost is told of each,
+// so that the application does not get the message a second time.
 func (u *syncSetUpdater) readKeysAndDropLost(ctx context.Context, visit func(message.Key)) error {
 	next, stop := iter.Pull(u.set.Keys())
 	defer stop()
@@ -173,8 +176,8 @@ func (u *syncSetUpdater) readKeysAndDropLost(ctx context.Context, visit func(mes
 		for ; more && setKey.Compare(key) <= 0; setKey, more = next() {
 			lost[setKey] = true
 		}
-		// The archive has key, so it is not lost. A damaged key can break the archive's order, so key may also have
-		// been marked in an earlier iteration.
+		// The archive has key, so it is not lost. The loop above may have added it to lost just now, or in an earlier
+		// iteration if a damaged key has broken the archive's sort order.
 		delete(lost, key)
 		visit(key)
 	}

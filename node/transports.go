@@ -12,9 +12,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 )
 
-// transports returns the option that adds the TCP, QUIC and WebSocket transports. Their options are applied inside the
-// constructors below, because passing them to libp2p.Transport would leak memory: for each host, libp2p would create
-// struct types with a random tag, and package reflect never frees a type.
+// transports returns the option that adds the TCP, QUIC and WebSocket transports. The constructors below apply the
+// transports' own options, because passing those to libp2p.Transport would leak memory: for each host, libp2p would
+// create struct types with a random tag, and package reflect never frees a type.
 func transports(listenTLS *tls.Config) libp2p.Option {
 	newTCP := func(u transport.Upgrader, r network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
 		// With port reuse two processes could listen on one port, and each would get
