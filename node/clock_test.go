@@ -77,8 +77,8 @@ func TestClockCheckAcrossTopologies(t *testing.T) {
 						if err != nil {
 							t.Fatal(err)
 						}
-						n.clock.Patience, n.clock.Repeat = 0, 50*time.Millisecond
-						if i != 0 && c.skewed && !slices.Contains(c.publishers, i) { // publishing shifts PeerTime
+						n.clock.AskDelay, n.clock.AskInterval = 0, 50*time.Millisecond
+						if i != 0 && c.skewed && !slices.Contains(c.publishers, i) { // publishing shifts ReportedTime
 							n.clock.Now = func() time.Time { return time.Now().Add(c.ahead) }
 						}
 						nodes[i] = runNode(t, n)
@@ -124,7 +124,7 @@ func TestClockCheckAcrossTopologies(t *testing.T) {
 				expect(t, n.Node, "/readyz", http.StatusServiceUnavailable, c.want)
 				expect(t, n.Node, "/healthz", http.StatusOK, "ok")
 				expect(t, n.Node, "/metrics", http.StatusOK, "msgpath_clock_wrong 1\n")
-				if got := n.clock.Skew().Ahead; (got + c.ahead).Abs() > 2*clock.Timeout {
+				if got := n.clock.Skew().Ahead; (got + c.ahead).Abs() > 2*clock.ExchangeTimeout {
 					t.Errorf("the clock is ahead by %v, want %v", got, -c.ahead)
 				}
 			})
@@ -145,7 +145,7 @@ func TestClockRecovers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		store.clock.Patience, store.clock.Repeat = 0, 50*time.Millisecond
+		store.clock.AskDelay, store.clock.AskInterval = 0, 50*time.Millisecond
 		frozen := time.Now() // so that the offset is exact
 		store.clock.Now = func() time.Time { return frozen }
 		n, sender := runNode(t, store), run(t, options(shard0))

@@ -24,7 +24,7 @@ func TestRepublishedMessageDoesNotShiftPeerTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	delivered.take(t, 1)
-	if behind := time.Since(n.clock.PeerTime()); behind > time.Minute {
+	if behind := time.Since(n.clock.ReportedTime()); behind > time.Minute {
 		t.Errorf("the node tells its peers a time that is %v behind", behind)
 	}
 }

@@ -301,7 +301,7 @@ func TestOverloadedLinkStaysInTime(t *testing.T) {
 				publisher.dial(hub)
 				slow.dialOver(1, hub)
 				slow.expectShare(publishFor(5, 50_000, 6*window, publisher), 45, window)
-				if past, _ := slow.node.clock.Untimely(); past > 0 {
+				if past, _ := slow.node.clock.CountOutsideWindow(); past > 0 {
 					t.Errorf("%d messages came too late", past)
 				}
 				lost := hub.node.Relay().Stats()[0].SendLost

@@ -16,19 +16,20 @@ import (
 )
 
 // observationTTL is how long an observed timestamp stays relevant. The clock is suspected of being wrong for this long
-// after the last refused message, and PeerTime uses the timestamp of the node's last published message for this long.
+// after the last refused message, and ReportedTime uses the timestamp of the node's last published message
+// for this long.
 const observationTTL = time.Minute
 
 // A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong, so that its archive
 // refuses all messages as too old or too new. The exported fields may be changed before the first use.
 type Watch struct {
-	Patience time.Duration    // how long all messages must have been refused before peers are asked for their time
-	Repeat   time.Duration    // the interval at which peers are asked again
-	Now      func() time.Time // the clock that is reported to peers and compared with theirs
+	AskDelay    time.Duration    // how long all messages must have been refused before peers are asked for their time
+	AskInterval time.Duration    // the interval at which peers are asked again
+	Now         func() time.Time // the clock that is reported to peers and compared with theirs
 
-	// Forwards is set if the node publishes messages on behalf of light clients. A published message may then carry a
-	// client's timestamp, so the Watch treats it like a message from a peer.
-	Forwards bool
+	// PublishesForClients is set if the node publishes messages on behalf of light clients. A published message may
+	// then carry a client's timestamp, so the Watch treats it like a message from a peer.
+	PublishesForClients bool
 
 	window time.Duration // the archive refuses a timestamp that differs from the clock by more than this
 	logger *slog.Logger
@@ -54,9 +55,9 @@ type suspicion struct {
 // A Skew is the outcome of asking peers for their time. A peer disagrees with the node if their clocks differ by more
 // than the archive's window, the limit for the timestamps of messages.
 type Skew struct {
-	Answers   int           // peers that answered
-	Witnesses int           // disagreeing peers: those ahead of the node or those behind it, whichever are more
-	Ahead     time.Duration // median of how far the node's clock is ahead of those peers' clocks; negative if behind
+	Answers     int           // peers that answered
+	Disagreeing int           // peers that disagree in one direction: ahead or behind, whichever are more
+	Ahead       time.Duration // median of how far the node's clock is ahead of those peers' clocks; negative if behind
 }
 
 // skewOf returns the Skew for the peers' answers. ahead holds how far the node's clock is ahead of each peer's.
@@ -70,26 +71,26 @@ func skewOf(ahead []time.Duration, window time.Duration) Skew {
 			behindBy = append(behindBy, d)
 		}
 	}
-	witnesses := aheadBy
+	disagreeing := aheadBy
 	if len(behindBy) > len(aheadBy) {
-		witnesses = behindBy
+		disagreeing = behindBy
 	}
-	s := Skew{Answers: len(ahead), Witnesses: len(witnesses)}
-	if len(witnesses) > 0 {
-		s.Ahead = witnesses[len(witnesses)/2]
+	s := Skew{Answers: len(ahead), Disagreeing: len(disagreeing)}
+	if len(disagreeing) > 0 {
+		s.Ahead = disagreeing[len(disagreeing)/2]
 	}
 	return s
 }
 
 // Wrong reports whether the node's clock counts as wrong: at least two peers, and most of those that answered,
 // disagree with it in the same direction. If only one peer disagrees, either clock could be the wrong one.
-func (s Skew) Wrong() bool { return s.Witnesses >= 2 && 2*s.Witnesses > s.Answers }
+func (s Skew) Wrong() bool { return s.Disagreeing >= 2 && 2*s.Disagreeing > s.Answers }
 
 // New returns a Watch for an archive that refuses timestamps more than window away from the clock. With a window
 // of 0 nothing is refused, and the Watch only reports the time to peers.
 func New(window time.Duration, logger *slog.Logger) *Watch {
 	return &Watch{
-		Patience: 10 * time.Second, Repeat: 5 * time.Second, Now: time.Now,
+		AskDelay: 10 * time.Second, AskInterval: 5 * time.Second, Now: time.Now,
 		window: window, logger: logger, lateness: lateness{window: window, logger: logger},
 	}
 }
@@ -107,9 +108,9 @@ func (w *Watch) Observe(env *message.Envelope) {
 }
 
 // observeTimestamp compares a message's timestamp with its time of arrival. For the node's own message it records the
-// difference for PeerTime. Any other message starts, extends or ends the suspicion.
+// difference for ReportedTime. Any other message starts, extends or ends the suspicion.
 func (w *Watch) observeTimestamp(timestamp int64, arrival message.Arrival) {
-	isOwn := arrival.From == "" && !w.Forwards // From is "" for a message that this node published
+	isOwn := arrival.From == "" && !w.PublishesForClients // From is "" for a message that this node published
 	if arrival.At == 0 || !isOwn && w.window == 0 {
 		return
 	}
@@ -150,9 +151,9 @@ func (w *Watch) endSuspicion(reason string) {
 	w.hasSuspicion.Store(false)
 }
 
-// PeerTime returns the time that the node reports to its peers: the timestamp that a message would get if the node
+// ReportedTime returns the time that the node reports to its peers: the timestamp that a message would get if the node
 // published it now. That may differ from Now, since an application may take timestamps from another clock.
-func (w *Watch) PeerTime() time.Time {
+func (w *Watch) ReportedTime() time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.lastPublishedAt) < observationTTL {
@@ -161,14 +162,14 @@ func (w *Watch) PeerTime() time.Time {
 	return w.Now()
 }
 
-// Run asks the peers of h for their time whenever all messages have been refused for Patience. It returns when
+// Run asks the peers of h for their time whenever all messages have been refused for AskDelay. It returns when
 // ctx ends.
 func (w *Watch) Run(ctx context.Context, h host.Host) {
 	w.run(ctx, func(ctx context.Context) Skew { return w.Ask(ctx, h) })
 }
 
 func (w *Watch) run(ctx context.Context, ask func(context.Context) Skew) {
-	tick := time.NewTicker(w.Repeat / 5)
+	tick := time.NewTicker(w.AskInterval / 5)
 	defer tick.Stop()
 	for {
 		select {
@@ -194,7 +195,7 @@ func (w *Watch) dueSuspicion() *suspicion {
 	case s == nil:
 	case time.Since(s.lastMessageAt) >= observationTTL:
 		w.endSuspicion("no messages arrive")
-	case time.Since(s.firstMessageAt) >= w.Patience && time.Since(s.askedAt) >= w.Repeat:
+	case time.Since(s.firstMessageAt) >= w.AskDelay && time.Since(s.askedAt) >= w.AskInterval:
 		return s
 	}
 	return nil
@@ -213,13 +214,13 @@ func (w *Watch) recordAnswers(s *suspicion, skew Skew) {
 	switch {
 	case skew.Wrong() && !previous.Wrong():
 		w.logger.Error("clock is wrong, the archive refuses all messages", "ahead", skew.Ahead.Round(time.Second),
-			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Witnesses)
+			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Disagreeing)
 	case !skew.Wrong() && previous.Wrong():
 		w.logger.Info("clock is no longer considered wrong", "reason", "too few peers disagree with it")
 	case !skew.Wrong() && isFirst:
 		w.logger.Warn("the latest messages from peers had timestamps outside the archive window; "+
 			"check the clocks of this node and the publishers",
-			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Witnesses)
+			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Disagreeing)
 	}
 }
 
@@ -245,8 +246,9 @@ func (w *Watch) Ready() error {
 		direction = "behind"
 	}
 	return fmt.Errorf("node: not ready: the clock is %v %s %d of %d peers, and the archive refuses all messages as outside --archive-window %v: set the clock",
-		s.Ahead.Abs().Round(time.Second), direction, s.Witnesses, s.Answers, w.window)
+		s.Ahead.Abs().Round(time.Second), direction, s.Disagreeing, s.Answers, w.window)
 }
 
-// Untimely returns how many messages from peers had a timestamp too far in the past, and too far in the future.
-func (w *Watch) Untimely() (past, future uint64) { return w.tooOld.Load(), w.tooNew.Load() }
+// CountOutsideWindow returns how many messages from peers had a timestamp too far in the past, and too far in
+// the future.
+func (w *Watch) CountOutsideWindow() (past, future uint64) { return w.tooOld.Load(), w.tooNew.Load() }

@@ -155,7 +155,7 @@ func TestPeerTime(t *testing.T) {
 		w := startWatch(t)
 		w.observe(t, aheadBy(-time.Hour), "")
 		for _, want := range []time.Duration{-time.Hour, 0} {
-			if got := time.Until(w.PeerTime()); got != want {
+			if got := time.Until(w.ReportedTime()); got != want {
 				t.Errorf("ahead by %v, want %v", got, want)
 			}
 			time.Sleep(time.Minute)
