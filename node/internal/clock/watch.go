@@ -20,8 +20,8 @@ import (
 // for this long.
 const observationTTL = time.Minute
 
-// A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong, so that its archive
-// refuses all messages as too old or too new. The exported fields may be changed before the first use.
+// A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong. A wrong clock makes
+// the archive refuse all messages as too old or too new. The exported fields may be changed before the first use.
 type Watch struct {
 	AskDelay    time.Duration    // how long all messages must have been refused before peers are asked for their time
 	AskInterval time.Duration    // the interval at which peers are asked again
