@@ -160,8 +160,8 @@ func (u *syncSetUpdater) scan(ctx context.Context, topics []string) error {
 }
 
 // readKeysAndDropLost calls visit with each key in the archive, and then deletes from the sync set the keys that are no
-// longer in the archive. The next sync session fetches their messages again. Archive.Lost is told of each,
-// so that the application does not get the message a second time.
+// longer in the archive. The next sync session fetches their messages again. Archive.Lost is called for each
+// deleted key, so that the application does not get the message a second time.
 func (u *syncSetUpdater) readKeysAndDropLost(ctx context.Context, visit func(message.Key)) error {
 	next, stop := iter.Pull(u.set.Keys())
 	defer stop()

@@ -65,7 +65,8 @@ func (n *Node) relayedShards() []uint16 {
 	return n.options.Waku.shardsOf(n.relay.Topics())
 }
 
-// openWakuCommonParts makes the parts that every node in a Waku network has, with or without a relay.
+// openWakuCommonParts makes the components that every node in a Waku network has, with or without a relay. It returns
+// them as parts, which Run starts and stops.
 func (n *Node) openWakuCommonParts() (parts []part, err error) {
 	w := n.options.Waku
 	n.waku.metadata, err = metadata.New(n.host, metadata.Options{

@@ -22,8 +22,9 @@ var (
 	descFilterReceived = desc("filter_client_pushes_total", "Pushes of servers to the node's filter client, by outcome: delivered, or why not.", "outcome")
 )
 
+// waku sends the metrics of the node's Waku components to s.
 func (s metricSink) waku(w *wakuParts) {
-	if w.metadata == nil {
+	if w.metadata == nil { // the node is in no Waku network
 		return
 	}
 	s.metadata(w.metadata.Stats())

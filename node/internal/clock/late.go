@@ -13,7 +13,7 @@ import (
 // the queue fills. With a window of 20 s, they pass through 5, 10 and 15 s before they exceed 20 s.
 const (
 	periodDuration   = 10 * time.Second   // messages are counted for this long, and then the counts are evaluated
-	periodTimeout    = 3 * periodDuration // if no message ends a period in this time, its counts are discarded
+	periodTimeout    = 3 * periodDuration // a period still unevaluated after this long is discarded
 	minLateBytes     = 64 << 10           // a period with fewer bytes of late messages does not count as late
 	maxQueueFillTime = time.Hour          // a slower rise in age is taken for clock drift, which takes days
 	numQuarters      = 4                  // ages are counted by quarters of the window

@@ -34,13 +34,13 @@ type Watch struct {
 	window time.Duration // the archive refuses a timestamp that differs from the clock by more than this
 	logger *slog.Logger
 
-	lateness lateness
+	lateness lateness // detects that messages reach the node too late for the archive
 
 	tooOld, tooNew atomic.Uint64 // count the messages from peers that are outside the window
 	hasSuspicion   atomic.Bool   // mirrors suspicion != nil, so that messages inside the window need no lock
 
 	mu              sync.Mutex
-	suspicion       *suspicion    // nil if peers' last message was inside the window or is past observationTTL
+	suspicion       *suspicion    // nil after a peer's message inside the window, or no message for observationTTL
 	lastPublishedAt time.Time     // when the node last published a message with a timestamp
 	publishedAhead  time.Duration // how far that timestamp was ahead of the clock
 }
@@ -96,7 +96,7 @@ func New(window time.Duration, logger *slog.Logger) *Watch {
 }
 
 // Observe records the timestamp of a message that came by gossip or that the node published. The relay has already
-// decoded the message, so env.Message returns a cached result and needs no counters.Site to count a decode under.
+// decoded the message, so env.Message returns a cached result. Its argument, which labels a decode, is thus empty.
 func (w *Watch) Observe(env *message.Envelope) {
 	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
 		arrival := env.Arrival()
