@@ -20,8 +20,8 @@ import (
 // for this long.
 const observationTTL = time.Minute
 
-// A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong. A wrong clock makes
-// the archive refuse all messages as too old or too new. The exported fields may be changed before the first use.
+// A Watch observes the timestamps of a node's messages to detect that the node's clock is so far off that its archive
+// refuses all messages as too old or too new. The exported fields may be changed before the first use.
 type Watch struct {
 	AskDelay    time.Duration    // how long all messages must have been refused before peers are asked for their time
 	AskInterval time.Duration    // the interval at which peers are asked again
@@ -39,8 +39,9 @@ type Watch struct {
 	tooOld, tooNew atomic.Uint64 // count the messages from peers that are outside the window
 	hasSuspicion   atomic.Bool   // mirrors suspicion != nil, so that messages inside the window need no lock
 
-	mu              sync.Mutex
-	suspicion       *suspicion    // nil after a peer's message inside the window, or no message for observationTTL
+	mu sync.Mutex
+	// suspicion is nil if the last message from a peer was inside the window, or came more than observationTTL ago.
+	suspicion       *suspicion
 	lastPublishedAt time.Time     // when the node last published a message with a timestamp
 	publishedAhead  time.Duration // how far that timestamp was ahead of the clock
 }
