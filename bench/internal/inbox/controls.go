@@ -14,7 +14,7 @@ const (
 	controlConnections = 8
 )
 
-// The inbox's throughput goals, as multiples of the throughput of a control (see measureControls).
+// The inbox's throughput goals, as multiples of the throughput of a control: a simpler implementation.
 const (
 	minAcceptSpeedupPostgres = 3.0 // for 64 concurrent callers of Accept
 	minAcceptSpeedupSQLite   = 8.0 // for 64 concurrent callers of Accept
@@ -43,22 +43,22 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 			return err
 		})
 	}
-	var worker handlerConfig
+	var handler handlerConfig
 
-	// 1. Accept.
+	// 1. Accept messages, which stores them in the inbox.
 	for _, callers := range []int{64, 8} {
 		c := result.Control{
 			Name: fmt.Sprintf("accept by %d callers", callers), LeastGain: 1,
 			Control: fmt.Sprintf("one autocommitted INSERT for each message, on %d connections", controlConnections),
 		}
 		switch {
-		case callers == 8: // LeastGain stays 1: the inbox only has to be as fast as the control
+		case callers == 8: // LeastGain, the minimum speedup, stays 1: the inbox only has to be as fast as the control
 		case db.pool == nil: // SQLite
 			c.LeastGain = minAcceptSpeedupSQLite
 		default:
 			c.LeastGain = minAcceptSpeedupPostgres
 		}
-		d, err := db.newConsumer(ctx, delivery.Options{Consumer: c.Name}, &worker)
+		d, err := db.newConsumer(ctx, delivery.Options{Consumer: c.Name}, &handler)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		return func() callStats {
 			round++
 			consumer := fmt.Sprintf("round %d", round)
-			d, err := db.newConsumer(ctx, delivery.Options{Consumer: consumer, Batch: batch}, &worker)
+			d, err := db.newConsumer(ctx, delivery.Options{Consumer: consumer, Batch: batch}, &handler)
 			if err != nil {
 				return callStats{err: err}
 			}
@@ -120,8 +120,8 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		}
 		controls = append(controls, c)
 	}
-	if worker.byCode != nil {
-		return nil, fmt.Errorf("unexpected errors: %v", worker.byCode)
+	if handler.byCode != nil {
+		return nil, fmt.Errorf("unexpected errors: %v", handler.byCode)
 	}
 	return controls, nil
 }
