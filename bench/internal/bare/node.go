@@ -165,7 +165,7 @@ func (n *Node) Stop() error {
 		return nil
 	}
 	n.stopOnce.Do(func() {
-		watchdog.Begin()
+		watchdog.Begin() // detects a deadlock while stopping
 		defer watchdog.End()
 		n.cancel()
 		n.receiving.Wait()

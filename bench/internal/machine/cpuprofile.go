@@ -31,7 +31,7 @@ func (p *Profile) During(measure func() error) error {
 	if err := pprof.StartCPUProfile(&data); err != nil {
 		return fmt.Errorf("bench: start CPU profile: %w", err)
 	}
-	counters.Labelling(true)
+	counters.Labelling(true) // turn on the pprof labels that counters.Label sets
 	measureErr := measure()
 	counters.Labelling(false)
 	pprof.StopCPUProfile()

@@ -24,8 +24,8 @@ import (
 // page, and frees them again.
 //
 // Call Warm immediately before the measurement. In the background, the runtime returns free pages to the kernel while
-// the heap is larger than about 1.1 times the heap goal. A worker process of package interleave can wait for its turn,
-// because it runs with GODEBUG=madvdontneed=0, which leaves the returned pages mapped.
+// the heap is larger than about 1.1 times the heap goal. With GODEBUG=madvdontneed=0, those pages stay mapped.
+// Package interleave sets that for its worker processes, so they may call Warm and then wait for their turn.
 func Warm(n int) {
 	touchHeap(n)
 	collectGarbage()
@@ -46,10 +46,13 @@ func ReadHeap() HeapState {
 // before and after the warm-up, and warmup is the number of warm-up messages. retained estimates how many bytes the
 // benchmark's nodes still hold at the end of the run.
 //
-// The prediction is the smaller of two amounts. One is all that the messages allocate. The other is the growth that
-// the garbage collector allows: retained, plus garbage up to the size of the live heap in the previous GC cycle.
-// That size is about after.live + retained/2. retained is first limited to the growth of the live heap during the
-// warm-up, scaled to n messages. If warmup is 0, the prediction is the second amount, with retained as it is given.
+// The prediction is the smaller of two amounts:
+//   - All that the messages allocate, extrapolated from the warm-up.
+//   - The growth that the garbage collector allows: retained, plus garbage up to the size of the live heap in the
+//     previous GC cycle, which is about after.live + retained/2.
+//
+// retained is first capped at the warm-up's growth of the live heap, scaled to n messages. If warmup is 0, the
+// prediction is the second amount, with retained uncapped.
 func HeapGrowth(before, after HeapState, warmup, n int, retained int64) int {
 	if warmup == 0 {
 		return int(after.live + retained*3/2)

@@ -16,7 +16,7 @@ import (
 // heap samples than NewMeter made room for.
 type Meter struct {
 	wallTime       time.Duration
-	startUsage     usage // the reading at Start; Exclude adds to it, and so deducts from the run's usage
+	startUsage     usage // the reading at Start, plus all that Exclude has deducted from the run
 	stopUsage      usage
 	liveHeapBefore uint64 // live heap bytes before the run
 	ballastBytes   int
