@@ -19,9 +19,9 @@ import (
 // and removed after it.
 const Disk = "disk"
 
-// claimArchive returns the name of the archive that one run may use, and a function that removes the
+// prepareArchive returns the name of the archive that one run may use, and a function that removes the
 // archive's files afterwards. It returns an error if one of these files exists already.
-func (o Options) claimArchive() (name string, cleanUp func() error, err error) {
+func (o Options) prepareArchive() (name string, cleanUp func() error, err error) {
 	if o.Archive == Disk {
 		folder, err := os.MkdirTemp("", "msgpath-bench-*")
 		return "sqlite:" + folder + "/archive.db", func() error { return os.RemoveAll(folder) }, err
@@ -50,8 +50,8 @@ func (o Options) archiveFile() (file string, hasFile bool) {
 	return file, file != ""
 }
 
-// Discard names an archive that keeps the key of each message and forgets the message. The node does the same work
-// on each message's Envelope as with any other archive, but writes to no database.
+// Discard names an archive that keeps only the key (timestamp and hash) of each message. The node does the same work
+// on each message.Envelope as with any other archive, but writes to no database.
 const Discard = "discard"
 
 // discard is the backend of [Discard]. Package archive closes it when nothing uses it any

@@ -26,19 +26,19 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// byHand is the Target of the reference relay: a relay as people would write it by hand, without this project. It is
+// referenceRelay is the Target "by-hand": a relay as people would write it without this project. It is
 // go-libp2p-pubsub with the read loop of that library's chat example, a validator, a log line, and SQLite with the
-// settings that most tutorials recommend. It has no counters.
+// settings that most tutorials recommend. It does not use package counters.
 //
-// Where common practice varies, byHand takes the cheaper choice: the insert is prepared, one hash identifies the
-// message in both log and database, and a node does not decode what it sent itself.
+// Where common practice varies, referenceRelay takes the cheaper choice: the insert is a prepared statement, one hash
+// identifies the message in both log and database, and a node does not decode what it sent itself.
 //
-// byHand differs from the library's defaults in three ways:
+// referenceRelay differs from the library's defaults in three ways:
 //   - It signs nothing, as RFC 11/WAKU2-RELAY demands.
 //   - It has its own message id function, which unsigned messages need.
 //   - Its queues for peers, validation and the read loop hold at least 1024 messages. With the default of 32, they
 //     drop messages silently.
-type byHand struct {
+type referenceRelay struct {
 	gossipPair
 	options    NodeOptions
 	sentHashes map[[sha256.Size]byte]bool // SHA-256 of each encoded message
@@ -47,14 +47,16 @@ type byHand struct {
 	firstErr   atomic.Pointer[error] // first error from handle
 }
 
-func newByHand(o NodeOptions) Target { return &byHand{options: o} }
+func newReferenceRelay(o NodeOptions) Target { return &referenceRelay{options: o} }
 
-func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
+func (t *referenceRelay) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 	return openAndLoadAll(ctx, t, messages)
 }
 
+// load records the hashes of b's messages, and makes b the batch that Publish takes its messages from.
+//
 //msgpath:uncounted for Verify, outside the measurement
-func (t *byHand) load(b *batch) (err error) {
+func (t *referenceRelay) load(b *batch) (err error) {
 	var wire []byte
 	for _, m := range b.messages {
 		if wire, err = deterministicEncoder.MarshalAppend(wire[:0], m); err != nil {
@@ -67,7 +69,7 @@ func (t *byHand) load(b *batch) (err error) {
 }
 
 //msgpath:uncounted the reference relay counts nothing
-func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
+func (t *referenceRelay) open(ctx context.Context, messages int, _ []string) error {
 	file, err := node.ArchiveFile(t.options.Archive)
 	if err != nil {
 		return err
@@ -123,7 +125,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 // handle is the body of the receiver's read loop: it decodes, logs and stores a message, and reports its delivery.
 //
 //msgpath:uncounted the reference relay counts nothing
-func (t *byHand) handle(ctx context.Context, received *pubsub.Message) error {
+func (t *referenceRelay) handle(ctx context.Context, received *pubsub.Message) error {
 	m := new(pb.WakuMessage)
 	if err := proto.Unmarshal(received.Data, m); err != nil {
 		return fmt.Errorf("bench: decode message of the reference relay: %w", err)
@@ -144,7 +146,7 @@ func (t *byHand) handle(ctx context.Context, received *pubsub.Message) error {
 }
 
 //msgpath:uncounted the reference relay counts nothing
-func (t *byHand) Publish(ctx context.Context, i int) error {
+func (t *referenceRelay) Publish(ctx context.Context, i int) error {
 	data, err := proto.Marshal(t.batch.Load().message(i))
 	if err != nil {
 		return fmt.Errorf("bench: encode message of the reference relay: %w", err)
@@ -152,7 +154,7 @@ func (t *byHand) Publish(ctx context.Context, i int) error {
 	return t.publish(ctx, data)
 }
 
-func (t *byHand) Losses() []string {
+func (t *referenceRelay) Losses() []string {
 	lines := t.gossipPair.Losses()
 	if err := t.firstErr.Load(); err != nil {
 		lines = append(lines, "node B: "+(*err).Error())
@@ -164,7 +166,7 @@ func (t *byHand) Losses() []string {
 // bytes that were sent.
 //
 //msgpath:uncounted verifies, after the run
-func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
+func (t *referenceRelay) Verify(ctx context.Context) (_ int, err error) {
 	rows, err := t.db.QueryContext(ctx, `SELECT id, topic, content_topic, version, timestamp, meta, payload FROM messages`)
 	if err != nil {
 		return 0, fmt.Errorf("bench: read database of the reference relay: %w", err)
@@ -197,7 +199,7 @@ func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
 	return 0, rows.Err()
 }
 
-func (t *byHand) Close() error {
+func (t *referenceRelay) Close() error {
 	err := t.gossipPair.Close()
 	if t.db != nil {
 		err = errors.Join(err, t.db.Close())

@@ -17,8 +17,8 @@ import (
 // Databases for the delivery benchmarks, in addition to [Disk], sqlite:FILE and the URL of a
 // PostgreSQL server. Each scenario gets a new database, which is removed afterwards.
 const (
-	PostgresDisk   = runner.PostgresDisk   // a private server, on disk and with fsync
-	PostgresMemory = runner.PostgresMemory // a private server on tmpfs
+	PostgresDisk   = runner.PostgresDisk   // a server that the benchmark starts, on disk and with fsync
+	PostgresMemory = runner.PostgresMemory // a server that the benchmark starts, on tmpfs
 )
 
 // Defaults of [BaselineOptions].
@@ -27,7 +27,8 @@ const (
 	DefaultRetained   = 10_000
 )
 
-// BaselineOptions configure the throughput benchmark of the inbox in package delivery.
+// BaselineOptions configure the throughput benchmark of the inbox in package delivery. The inbox stores ("accepts")
+// each incoming message in a database, and later runs a handler that completes the message.
 type BaselineOptions struct {
 	Database   string    // [Disk], sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
 	Runs       int       // number of times that each scenario is run
@@ -92,8 +93,8 @@ func (o SustainedOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Run accepts and handles messages concurrently. Messages first arrive at the fixed rates of another inbox's published
-// benchmark (see docs/benchmarks/sustained.md), and then in bursts, faster than they can be handled.
+// Run accepts and handles messages concurrently. Messages first arrive at the fixed rates of the benchmark of
+// @nestarc/inbox (see docs/benchmarks/sustained.md), and then in bursts, faster than they can be handled.
 func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
 	if err := o.Validate(); err != nil {
 		return inbox.Sustained{}, err
@@ -117,7 +118,7 @@ func inboxHarness(database string, progress io.Writer) runner.Harness {
 		Database: database, Commit: cmp.Or(environment["commit"], "unknown"), CPU: environment["cpu"],
 		Progress: func(steps int) runner.Progress { return NewProgress(progress, steps) },
 		SQLiteFile: func() (string, func() error, error) {
-			name, remove, err := Options{Archive: database}.claimArchive()
+			name, remove, err := Options{Archive: database}.prepareArchive()
 			return strings.TrimPrefix(name, "sqlite:"), remove, err
 		},
 	}

@@ -13,9 +13,9 @@
 // without a network; in "macro" one node publishes and another, over loopback TCP, archives,
 // syncs and delivers; in "mesh" many nodes publish round-robin and receive duplicates. All run the
 // nodes of package node, put together as in production. A path is the variant of the code that the nodes run.
-// The paths "baseline", "envelope" and "zerocopy" are the values of [relay.Path], and each shares more decodes and
-// hashes than the one before. The path "raw" is bare gossipsub. It has the relay's gossip id, mesh parameters and queue
-// lengths, but lacks two tuned settings: the higher IDONTWANT threshold, and a host that combines writes.
+// The paths "baseline", "envelope" and "zerocopy" are the values of [relay.Path], and each repeats fewer decodes and
+// hashes than the one before. The path "raw" is bare gossipsub. It has the relay's message id function, mesh parameters
+// and queue lengths, but lacks two tuned settings: the higher IDONTWANT threshold, and a host that combines writes.
 //
 // In a mesh the number of duplicates depends on timing, so its figures are noisy. They are given per delivery, which is
 // one message at one node. The scenario also runs a line, such as "zerocopy+line": the same number of nodes in a

@@ -10,7 +10,7 @@ import (
 
 // A hang simulates hung nodes in a mesh. The nodes from firstNode on work normally during the warm-up. While the
 // measured messages are sent, their validators block, so they stay connected but neither forward nor announce
-// messages. They catch up once release is called.
+// messages. The nodes catch up once release is called.
 type hang struct {
 	firstNode        int // index of the first node that hangs
 	measuredMessages int // messages with a lower number are measured; the others are the warm-up
@@ -32,7 +32,7 @@ func (h *hang) validate(context.Context, *message.Envelope) error {
 	return nil
 }
 
-// addPending counts a delivery that must wait for release, and blocks the hung nodes.
+// addPending increments h.pending, and blocks the hung nodes unless they are blocked already.
 func (h *hang) addPending() {
 	h.pending.Add(1)
 	if !h.gateLocked {

@@ -26,7 +26,7 @@ const (
 // memory, about 270 kB.
 type latencies struct{ histogram *hdrhistogram.Histogram }
 
-// newLatencies returns an empty distribution.
+// newLatencies returns an empty histogram.
 func newLatencies() *latencies {
 	return &latencies{hdrhistogram.New(1, maxLatency.Nanoseconds(), latencySignificantDigits)}
 }
@@ -46,11 +46,11 @@ func (l *latencies) At(percentile float64) time.Duration {
 	return latency.Percentile(l.histogram, percentile)
 }
 
-// ticksPerHalf is how many percentiles are printed each time that the share of slower
-// messages halves: between 50 and 75, between 75 and 87.5, and so on.
+// ticksPerHalf is how many percentiles are printed in each of the ranges 50 to 75, 75 to 87.5, and so on. Each range
+// covers half of the distance that is left to 100.
 const ticksPerHalf = 5
 
-// text returns the distribution in milliseconds, in the format that the plotters of
+// text returns the histogram in milliseconds, in the format that the plotters of
 // HdrHistogram (hdrhistogram.org) read.
 func (l *latencies) text() []byte {
 	var b bytes.Buffer
@@ -85,7 +85,8 @@ func (d *driver) distributions(series verdict.Series) (all []distribution) {
 	return all
 }
 
-// mergeRunLatencies adds s.runLatencies, which come from the valid run with the given number, to s.seriesLatencies.
+// mergeRunLatencies adds the histograms of the last run, s.runLatencies, to s.seriesLatencies, which sums all valid
+// runs of each benchmark variant. run is the number of the last run.
 // The run's own histograms are kept only as text, so that later runs do not have more live heap than earlier ones.
 func (s *session) mergeRunLatencies(run int) {
 	for _, dist := range s.runLatencies {
@@ -111,7 +112,7 @@ func (s *session) addHistogram(dist distribution) {
 	}
 }
 
-// recordSeriesLatencies adds s.seriesLatencies to s.record, with one sample for each percentile that text prints.
+// recordSeriesLatencies adds s.seriesLatencies to s.record, with one sample for each percentile in a histogram file.
 func (s *session) recordSeriesLatencies() {
 	for _, dist := range s.seriesLatencies {
 		for _, step := range dist.times.histogram.CumulativeDistributionWithTicks(ticksPerHalf) {

@@ -29,8 +29,8 @@ import (
 // MaxLightPeers is the maximum number of light peers in a run.
 const MaxLightPeers = 100
 
-// A lightPeer is a filter client with a libp2p host of its own. It subscribes to the target's receiver, which pushes
-// each message to it. It has no counters, and runs the same code whichever relay.Path the receiver runs.
+// A lightPeer is a client of Waku's filter protocol, with its own libp2p host. It subscribes to the receiving node,
+// which pushes each message to it. Its work is not counted, and is the same whichever relay.Path that node runs.
 type lightPeer struct {
 	host     host.Host
 	client   *filter.Client
@@ -65,7 +65,7 @@ func (t *nodesTarget) startLightPeer(ctx context.Context, trackerIndex int) (l *
 	ended := make(chan error, 1)
 	go func() { ended <- l.client.Run(context.WithoutCancel(ctx)) }()
 	l.stop = sync.OnceValue(func() error {
-		watchdog.Begin()
+		watchdog.Begin() // detects a deadlock while stopping
 		defer watchdog.End()
 		l.client.Close()
 		return errors.Join(<-ended, l.host.Close())
@@ -138,7 +138,7 @@ func (b *batch) identifyUnaltered(env *message.Envelope, topics []string) (int, 
 	if err != nil {
 		return 0, err
 	}
-	m, err := env.Message(siteApp) // decoded already
+	m, err := env.Message(siteApp) // identify has decoded it already
 	if err != nil {
 		return 0, err
 	}

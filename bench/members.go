@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// nodeMember is a mesh member that runs this project's node. It archives each message, adds it to its sync set
-// and delivers it to the application, as the receiver in the scenario macro does.
+// nodeMember is a node of the mesh benchmark that runs this project's code. It archives each message, adds the key to
+// its Node.SyncSet and delivers the message to the application, as the receiver in the scenario Macro does.
 type nodeMember struct {
 	*runningNode
 	mesh         *meshTarget
@@ -46,6 +46,7 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 	return m, err
 }
 
+// lobbyPeers returns the neighbours still subscribed to lobbyTopic, which a node leaves on joining PubsubTopic.
 func (m *nodeMember) lobbyPeers() []peer.ID { return m.Relay().Peers(lobbyTopic) }
 
 func (m *nodeMember) join() error {
@@ -58,7 +59,7 @@ func (m *nodeMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
 }
 
 func (m *nodeMember) traffic() traffic {
-	m.Relay().Peers(PubsubTopic) // waits for gossipsub's event loop
+	m.Relay().Peers(PubsubTopic) // called only to wait for gossipsub's event loop
 	for _, s := range m.Relay().Stats() {
 		if s.Topic == PubsubTopic {
 			return traffic{grafted: s.Mesh, sent: int(s.Sent), received: int(s.Received), duplicates: int(s.Duplicates)}
@@ -83,7 +84,7 @@ func (m *nodeMember) verify(ctx context.Context) (int, error) {
 
 func (m *nodeMember) close() error { return m.stop() }
 
-// rawMember is a mesh member that runs bare gossipsub.
+// rawMember is a node of the mesh benchmark that runs only go-libp2p-pubsub.
 type rawMember struct {
 	*bare.Node
 	ids     *gossipIDs
@@ -128,7 +129,7 @@ func (m *rawMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
 }
 
 func (m *rawMember) traffic() traffic {
-	m.Router.ListPeers(PubsubTopic) // waits for gossipsub's event loop
+	m.Router.ListPeers(PubsubTopic) // called only to wait for gossipsub's event loop
 	grafted, sent, received, duplicates := m.Traffic()
 	return traffic{grafted: grafted, sent: sent, received: received, duplicates: duplicates}
 }

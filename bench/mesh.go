@@ -26,8 +26,8 @@ const MaxNodes = 128
 const lobbyTopic = "/waku/2/rs/0/1"
 
 const (
-	graftedAtJoin = 6 // the most neighbours that gossipsub grafts (adds to its mesh) when it joins a topic
-	minGrafted    = 4 // fewest neighbours that gossipsub keeps grafted, on any relay.Network
+	maxGraftedAtJoin = 6 // the most neighbours that gossipsub grafts (adds to its mesh) when it joins a topic
+	minGrafted       = 4 // fewest neighbours that gossipsub keeps grafted, on any relay.Network
 )
 
 // A member is one node of a mesh. It starts in the lobby.
@@ -42,9 +42,10 @@ type member interface {
 	traffic() traffic
 	// awaitAccount returns the node's Account, once the node has finished all work on the messages that it delivered.
 	awaitAccount(context.Context) (Account, error)
+	// These are the methods of Target with the same names, for one node.
 	losses() []string
 	flush(context.Context) error
-	verify(context.Context) (sharedRead int, err error)
+	verify(context.Context) (numRehashed int, err error)
 	close() error
 }
 
@@ -65,7 +66,7 @@ type meshTarget struct {
 	members   []member
 	published int
 	batch     atomic.Pointer[batch]
-	ids       gossipIDs            // used by bare gossipsub
+	ids       gossipIDs            // finds the number of a message that bare gossipsub delivers
 	wantKeys  map[message.Key]bool // keys that this project's nodes must hold at the end
 }
 
@@ -151,7 +152,7 @@ func (t *meshTarget) graft(ctx context.Context) error {
 	}
 	for i, m := range t.members {
 		want := len(t.topology[i])
-		if want > graftedAtJoin {
+		if want > maxGraftedAtJoin {
 			want = minGrafted
 		}
 		if err := pollUntil(ctx, func() bool { return m.traffic().grafted >= want }); err != nil {
@@ -174,7 +175,7 @@ func pollUntil(ctx context.Context, reached func() bool) error {
 func (t *meshTarget) Publish(ctx context.Context, i int) error {
 	for node := len(t.members) - 1; t.hang.delays(node, i); node-- {
 		t.hang.addPending()
-		t.deliveryTracker.recordArrival(node, Delivery{Index: i}) // the driver must not wait for a hung node
+		t.deliveryTracker.recordArrival(node, Delivery{Index: i}) // in advance, so as not to wait for a hung node
 	}
 	err := t.members[i%t.publishers].publish(ctx, t.batch.Load().message(i))
 	if err == nil {
@@ -225,8 +226,8 @@ func (t *meshTarget) drain(ctx context.Context) error {
 	return err
 }
 
-// maxAnnounceDelay is how long a node with relay.RoutingTrees may wait before it announces a message to the peers to
-// which it did not forward the message. It is the constant of the same name in package trees (400 ms) plus one tick.
+// With relay.RoutingTrees, a node forwards a message to some peers, and announces it (by IHAVE) to the others.
+// maxAnnounceDelay is how long the announcement may wait: trees.maxAnnounceDelay (400 ms) plus one timer tick.
 const maxAnnounceDelay = 450 * time.Millisecond
 
 // awaitAnnouncements waits until nodes with relay.RoutingTrees have sent their delayed announcements, so that the
@@ -238,7 +239,8 @@ func (t *meshTarget) awaitAnnouncements(ctx context.Context) error {
 	return lifecycle.Sleep(ctx, maxAnnounceDelay)
 }
 
-// awaitScores waits, if t.mixed is set, until Losses would show a score penalty caused by the last message.
+// awaitScores waits until Losses would report a peer that gossipsub's scoring has penalised for the last message.
+// It does nothing unless t.mixed is set.
 func (t *meshTarget) awaitScores(ctx context.Context) error {
 	if !t.mixed {
 		return nil
@@ -279,7 +281,7 @@ func (t *meshTarget) Losses() (lines []string) {
 	return lines
 }
 
-func (t *meshTarget) Verify(ctx context.Context) (sharedRead int, err error) {
+func (t *meshTarget) Verify(ctx context.Context) (numRehashed int, err error) {
 	if lost := t.Losses(); len(lost) > 0 {
 		return 0, errors.New(lost[0])
 	}
@@ -288,9 +290,9 @@ func (t *meshTarget) Verify(ctx context.Context) (sharedRead int, err error) {
 		if err != nil {
 			return 0, fmt.Errorf("node %s: %w", memberName(i), err)
 		}
-		sharedRead += n
+		numRehashed += n
 	}
-	return sharedRead, nil
+	return numRehashed, nil
 }
 
 func (t *meshTarget) Close() error {

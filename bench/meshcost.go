@@ -23,7 +23,8 @@ func perDelivery(samples []verdict.Sample, nodes int, meanPayloadBytes float64) 
 	return samples
 }
 
-// sumSites returns the counts of all nodes, summed and ordered by site, or nil if the nodes have no counts.
+// sumSites sums the nodes' counts (of decodes, hashes and so on) for each call site. The result is ordered by site, and
+// is nil if the nodes have no counts.
 func sumSites(nodes []Account) (sites []counters.SiteCounts) {
 	sums := make(map[string]counters.Counts)
 	for _, n := range nodes {
@@ -37,8 +38,8 @@ func sumSites(nodes []Account) (sites []counters.SiteCounts) {
 	return sites
 }
 
-// countsAsSamples returns the counts of a mesh per delivery. They are samples and not exact counts, because they
-// include the work on duplicates, whose number depends on timing.
+// countsAsSamples returns a mesh's received copies, decodes and hashes per delivery. It returns them as samples (noisy
+// measurements), not exact counts, because they include duplicates, whose number depends on timing.
 func countsAsSamples(nodes []Account, messages int) []verdict.Sample {
 	deliveries := float64(len(nodes) * messages)
 	copies := (len(nodes) - 1) * messages

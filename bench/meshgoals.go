@@ -11,7 +11,8 @@ import (
 )
 
 // MeshGoals names the [Plan] that checks all performance goals of the scenario mesh. A goal is a verdict.Ratio with a
-// bound, such as "zerocopy takes at most 0.70 times the CPU time of bare gossipsub".
+// bound, such as "zerocopy takes at most 0.70 times the CPU time of raw". zerocopy is this project's node on
+// relay.PathZerocopy, and raw is bare gossipsub.
 const MeshGoals = "mesh-goals"
 
 // lastNodeP99 is the metric for the 99th percentile of the time that a message takes to reach the last node.
@@ -21,7 +22,7 @@ const lastNodeP99 = verdict.MessageTime + " p99"
 func smallProfile() Profile { return Profile{Sizes: []int{1000}, Mix: []int{100}} }
 
 // meshGoals returns the goals of zerocopy in the default mesh, or nil if the profile p has none. suffix is added to the
-// paths zerocopy and raw. A ratio whose atMost is 0 is reported, but has no bound.
+// names "zerocopy" and "raw". A ratio whose atMost is 0 is reported, but has no bound.
 func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio {
 	zerocopy := verdict.Series{Scenario: Mesh, Path: relay.PathZerocopy.String() + suffix}
 	raw := verdict.Series{Scenario: Mesh, Path: PathRaw + suffix}
@@ -54,8 +55,9 @@ const (
 	goalRate = 20
 )
 
-// treesRatio returns the ratio of the series "of" to the series "by" for a goal of trees, that is, of routing with
-// relay.RoutingTrees. If by is the zero Series, atMost bounds the metric itself.
+// treesRatio returns the goal that metric in the series "of" is at most atMost times that in the series "by". If by is
+// the zero Series, atMost bounds the metric itself. An atMost of 0 sets no bound. "trees" stands for
+// relay.RoutingTrees, which forwards each publisher's messages along a tree instead of to all mesh peers.
 func treesRatio(of, by verdict.Series, metric string, atMost float64) verdict.Ratio {
 	name := strings.TrimPrefix(of.Path, relay.PathZerocopy.String()+"+")
 	if by.Path != "" {
@@ -98,7 +100,7 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
 		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
 	treesIndex := find(relay.PathZerocopy.String() + treesSuffix)
-	// With fewer warm-up messages than nodes, some trees would be learned during the measurement.
+	// The nodes learn each publisher's tree from its messages, so every node must publish during the warm-up.
 	if isDefaultMesh && o.Hash == message.Blake3 && treesIndex >= 0 && o.WarmupMacro >= o.Nodes {
 		return append(ratios, treesGoals(meshes[treesIndex].Series, meshes[rawIndex].Series, o.Profile)...)
 	}
@@ -156,7 +158,7 @@ func meshGoalsPlan() Plan {
 	return p
 }
 
-// oneCopyArm returns the arm that gives a lower bound for the cost of a mesh; see oneCopyTarget.
+// oneCopyArm returns the arm that gives a lower bound for the cost of a mesh: each node receives each message once.
 func oneCopyArm(suffix string) Arm {
 	return Arm{Series: verdict.Series{Scenario: Mesh, Path: "one-copy" + suffix}, newMesh: func(o Options, nodes NodeOptions) Target {
 		return &oneCopyTarget{options: nodes, topology: topology.Regular(o.Nodes, o.Degree, o.Seed)}
@@ -170,8 +172,8 @@ func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 	addPair := func(suffix string, set func(Options, *meshTarget)) (raw, trees Arm) {
 		raw = meshArm(PathRaw, suffix)
 		trees = treesArm(relay.PathZerocopy.String(), suffix, set)
-		// Give bare gossipsub the options of a trees arm too. For it, RoutingTrees only enlarges the muxer's stream
-		// window, and the two arms need the same window for their latencies to be comparable.
+		// Set RoutingTrees for raw too. On bare gossipsub, that option only enlarges the stream multiplexer's window,
+		// and the two arms need the same window for their latencies to be comparable.
 		raw.newMesh = treesArm(PathRaw, "", set).newMesh
 		arms = append(arms, raw, trees)
 		return raw, trees
@@ -181,6 +183,7 @@ func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 		t.publishers -= min(2, o.Nodes/4)
 		t.hang = &hang{firstNode: t.publishers, measuredMessages: o.Messages}
 	})
+	// In a mixed mesh, every second node is bare gossipsub that scores its peers.
 	rawMixed, mixed := addPair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {
 		arms[i].link = goalLink

@@ -61,7 +61,7 @@ func TestTargetsThatDoNotStart(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	o := NodeOptions{Archive: "memory", Peers: 1, LightPeers: 1, Logger: slog.New(slog.DiscardHandler)}
-	for _, target := range []Target{NewMicro(o), NewMacro(o), NewRaw(o), newByHand(o)} {
+	for _, target := range []Target{NewMicro(o), NewMacro(o), NewRaw(o), newReferenceRelay(o)} {
 		if err := target.Start(ctx, nil); err == nil {
 			t.Errorf("%T started", target)
 		}

@@ -24,7 +24,7 @@ import (
 
 // oneCopyTarget is a Target that gives a lower bound for the cost of the scenario mesh. Each node receives a message
 // exactly once, over TLS, and computes its gossipsub message id. Messages follow spanning trees that open computes in
-// advance. Only the id is allocated for a message, and libp2p is not used.
+// advance. The only allocation per message is its id, and libp2p is not used.
 type oneCopyTarget struct {
 	*deliveryTracker
 	options  NodeOptions
@@ -147,7 +147,7 @@ func (t *oneCopyTarget) read(node int, l *secureLink) {
 			return
 		}
 		if err := t.deliverAndForward(node, frame); err != nil {
-			return // the driver fails the run when the message does not arrive
+			return // the run will fail, because the message does not arrive
 		}
 	}
 }
@@ -233,7 +233,8 @@ func (l *secureLink) send(frame []byte) error {
 	if _, err := l.tlsConn.Write(frame); err != nil {
 		return err
 	}
-	// With Options.Rate set, nothing limits the messages in flight, so nodes may block on writes to each other.
+	// The deadline ends a deadlock: with Options.Rate, nothing limits the messages in flight, so nodes may block on
+	// writes to each other.
 	_ = l.SetWriteDeadline(time.Now().Add(stallTimeout))
 	_, err := l.Conn.Write(l.records)
 	return err

@@ -11,7 +11,7 @@ import (
 
 // Progress shows which of a number of steps is running and how long the rest will take. On
 // a terminal it rewrites one line, which Done erases. Any other writer gets a new line at most
-// every ten seconds, so that a log shows the progress of a long job and nothing of a short one.
+// every ten seconds, so that a log shows the progress of a long job and stays empty for a short one.
 //
 // Progress writes only when a step begins, so it does no work while a step is being measured.
 // One goroutine at a time may use it.

@@ -16,7 +16,7 @@ func TestBareGossipsubHoldsTheLargestWindow(t *testing.T) {
 	o.Arms = []Arm{
 		{Series: verdict.Series{Scenario: Macro, Path: PathRaw}, Target: NewRaw},
 		{Series: verdict.Series{Scenario: Macro, Path: "by-hand"}, Target: func(n NodeOptions) Target {
-			return &byHand{options: n, gossipPair: gossipPair{links: n.links}}
+			return &referenceRelay{options: n, gossipPair: gossipPair{links: n.links}}
 		}},
 	}
 	expectReasons(t, o, map[string]string{PathRaw: "", "by-hand": ""})

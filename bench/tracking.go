@@ -10,7 +10,7 @@ import (
 
 const (
 	stallTimeout     = 30 * time.Second // how long a run may go without a delivery before it fails
-	lossPollInterval = time.Second      // how often the driver checks Target.Losses while it waits for a delivery
+	lossPollInterval = time.Second      // how often a run checks Target.Losses while it waits for a delivery
 )
 
 // selfDeliveries tracks the messages that a publisher delivers to its own application. The
@@ -35,7 +35,8 @@ func (s *selfDeliveries) recordSelfDelivery() {
 
 // drain waits until the publisher has delivered to itself every message that it published.
 func (s *selfDeliveries) drain(ctx context.Context) error {
-	if s.numDrained == s.numPublished { // always true in micro, where the timer would count as the node's allocation
+	// The scenario Micro has no publisher and always returns here. Allocating the timer would add to its measurement.
+	if s.numDrained == s.numPublished {
 		return nil
 	}
 	timer := time.NewTimer(stallTimeout)
@@ -54,7 +55,7 @@ func (s *selfDeliveries) drain(ctx context.Context) error {
 
 // deliveryTracker reports a message as delivered when the receiver and all peers that it forwards to have the message,
 // so that the measurement includes the cost of the peers. If a message reaches one of these nodes twice, the tracker
-// reports it again. The driver, which reads these reports, then fails the run.
+// reports it again. The driver (the publishing loop) reads these reports, and then fails the run.
 type deliveryTracker struct {
 	delivered chan Delivery
 
@@ -108,7 +109,7 @@ func (t *deliveryTracker) recordArrival(node int, d Delivery) {
 	if isRepeat || t.missing[d.Index] == 0 {
 		select {
 		case t.delivered <- d:
-		default: // the channel has more room than there are messages, so it already holds a repeat for the driver to see
+		default: // the channel has more slots than there are messages, so if full it holds a repeat that fails the run
 		}
 	}
 }

@@ -18,13 +18,13 @@ import (
 	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
-// linkRange is a parsed Options.Link.
+// linkRange is a parsed Options.Link, such as "20-50ms,20Mbit": the delays and bandwidth of simulated links.
 type linkRange struct {
 	minDelay, maxDelay time.Duration // range of the one-way delay
 	bitsPerSecond      int           // 0 means no limit
 }
 
-// maxLinkDelay is low enough that a run can finish its handshakes within stallTimeout.
+// maxLinkDelay is low enough that the nodes can finish their handshakes within stallTimeout, the limit for starting.
 const maxLinkDelay = time.Second
 
 var (

@@ -116,7 +116,7 @@ func TestLaterPathIsInterleavedWithZerocopy(t *testing.T) {
 func TestGroupsAreSplitToFitMemory(t *testing.T) {
 	s := &session{options: DefaultOptions()}
 	arms, _ := lightArms()
-	groups := s.groupArms(arms[:4], 2.5*arms[0].footprint(s.options))
+	groups := s.groupArms(arms[:4], 2.5*arms[0].peakBytes(s.options))
 	if len(groups) != 2 || len(groups[0]) != 2 || len(groups[1]) != 2 || len(s.record.Limitations) != 1 {
 		t.Errorf("groups %v, limitations %q", groups, s.record.Limitations)
 	}

@@ -56,7 +56,7 @@ func (w workload) messages(first, end int) []*pb.WakuMessage {
 }
 
 // withRecycledPayloads returns a workload whose message i overwrites the payload of message i-n, and so
-// leaves no garbage. It is for targets whose keepsMessages is false.
+// leaves no garbage. The target must be done with message i-n by then; see batchTarget.keepsMessages.
 func (w workload) withRecycledPayloads(n int) workload {
 	buffers := make([][]byte, n)
 	return workload{w.contentTopics, func(number int, _ []byte) *pb.WakuMessage {

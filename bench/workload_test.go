@@ -41,7 +41,7 @@ func TestWorkloadGolden(t *testing.T) {
 	for _, size := range sizesOf(w) {
 		sum += size
 	}
-	if estimate := payloadBytes(DefaultProfile().payloads(len(w))); sum != 65_000_000 || estimate != int64(sum) {
+	if estimate := payloadBytes(DefaultProfile().payloadSizes(len(w))); sum != 65_000_000 || estimate != int64(sum) {
 		t.Errorf("payloads have %d bytes, estimated %d, want 65000000", sum, estimate)
 	}
 }
