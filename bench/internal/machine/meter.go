@@ -55,8 +55,9 @@ func (m *Meter) liveHeap() uint64 {
 	return m.memStats.HeapAlloc
 }
 
-// Settle collects the garbage left by the benchmark's set-up, records the live heap's size, and takes the first sample.
-func (m *Meter) Settle() {
+// RecordInitialHeap collects the garbage left by the benchmark's set-up, records the live heap's size, and takes the
+// first sample.
+func (m *Meter) RecordInitialHeap() {
 	m.liveHeapBefore = m.liveHeap()
 	m.Sample(0)
 }

@@ -24,7 +24,7 @@ func TestMeter(t *testing.T) {
 	defer func() { sink = nil }()
 	sink = make([][]byte, 0, n)
 	m, began := NewMeter(2, 0), time.Now()
-	m.Settle()
+	m.RecordInitialHeap()
 	m.Start()
 	for range n {
 		sink = append(sink, make([]byte, size))
@@ -49,7 +49,7 @@ func TestMeter(t *testing.T) {
 		verdict.Allocated:   {size, size * 1.5},
 		verdict.LiveHeap:    {kept * size * 0.5, kept * size * 1.5},
 		verdict.PeakHeap:    {n * size, 1e9},
-		verdict.Collections: {3, 3}, // the GCs that Settle and Samples force must not count
+		verdict.Collections: {3, 3}, // the GCs that RecordInitialHeap and Samples force must not count
 		verdict.WallTime:    {0.05 / n, elapsed / n},
 		verdict.CPUTime:     {0.001 / n, (elapsed + 0.02) * float64(runtime.NumCPU()) / n},
 	} {
