@@ -94,7 +94,8 @@ func (o SustainedOptions) Validate() error {
 }
 
 // Run accepts and handles messages concurrently. Messages first arrive at the fixed rates of the benchmark of
-// @nestarc/inbox (see docs/benchmarks/sustained.md), and then in bursts, faster than they can be handled.
+// @nestarc/inbox, an inbox for Node.js (see docs/benchmarks/sustained.md). They then arrive in bursts, faster than they
+// can be handled.
 func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
 	if err := o.Validate(); err != nil {
 		return inbox.Sustained{}, err

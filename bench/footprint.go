@@ -10,7 +10,7 @@ import (
 
 // Parts of the estimate of a run's memory, in bytes.
 const (
-	processBytes  = 96 << 20 // the program, its nodes, and the garbage that piles up as ballastBytes delays the GC
+	processBytes  = 96 << 20 // the program, its nodes, and garbage, which piles up as the heap ballast delays the GC
 	nodeBytes     = 2 << 20  // per node of a mesh: its host, connections and queues
 	keyBytes      = 400      // per message: its key in the archive, in Node.SyncSet and in the map of expected keys
 	maxCacheBytes = 2 << 30  // per node: gossipsub caches a message for 5 s, and loopback carries at most this in 5 s

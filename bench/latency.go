@@ -62,8 +62,8 @@ func (l *latencies) text() []byte {
 const HistogramSuffix = ".hgrm"
 
 // A distribution holds one latency metric of an open loop, which is a run that sends at the fixed Options.Rate.
-// For example, the metric "commit from sent" has the fileSuffix "sent-commit". For the series "macro zerocopy", its
-// histogram file is "macro-zerocopy-sent-commit.hgrm".
+// For example, the metric "commit from sent" has the fileSuffix "sent-commit". For the series (benchmark variant)
+// "macro zerocopy", its histogram file is "macro-zerocopy-sent-commit.hgrm".
 type distribution struct {
 	series             verdict.Series
 	metric, fileSuffix string

@@ -30,7 +30,8 @@ import (
 const MaxLightPeers = 100
 
 // A lightPeer is a client of Waku's filter protocol, with its own libp2p host. It subscribes to the receiving node,
-// which pushes each message to it. Its work is not counted, and is the same whichever relay.Path that node runs.
+// which pushes each message to it. Package counters does not count the peer's work, which is the same whichever
+// relay.Path that node runs.
 type lightPeer struct {
 	host     host.Host
 	client   *filter.Client
@@ -138,7 +139,7 @@ func (b *batch) identifyUnaltered(env *message.Envelope, topics []string) (int, 
 	if err != nil {
 		return 0, err
 	}
-	m, err := env.Message(siteApp) // identify has decoded it already
+	m, err := env.Message(siteApp) // siteApp labels a decode for package counters, but identify has decoded env already
 	if err != nil {
 		return 0, err
 	}

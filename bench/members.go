@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// nodeMember is a node of the mesh benchmark that runs this project's code. It archives each message, adds the key to
-// its Node.SyncSet and delivers the message to the application, as the receiver in the scenario Macro does.
+// nodeMember is a node of the mesh benchmark that runs this project's code. Like the receiver in the scenario Macro,
+// it archives each message, adds the message's Key to Node.SyncSet and delivers the message to the application.
 type nodeMember struct {
 	*runningNode
 	mesh         *meshTarget
@@ -29,7 +29,7 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 	m := &nodeMember{mesh: t}
 	m.commits.report = func(d Delivery) { t.recordArrival(i, d) }
 	o := t.options.withArchive(t.options.commonOptions([]string{lobbyTopic}), &m.commits)
-	if t.hang.delays(i, 0) { // node i is one of those that hang
+	if t.hang.delays(i, 0) { // node i simulates a hung node, by blocking in its validator
 		o.Relay.Validators = []relay.Validator{t.hang.validate}
 	}
 	m.runningNode, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
@@ -46,7 +46,8 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 	return m, err
 }
 
-// lobbyPeers returns the neighbours still subscribed to lobbyTopic, which a node leaves on joining PubsubTopic.
+// lobbyPeers returns the neighbours that are still in the lobby. The lobby is a topic to which each node subscribes
+// until it has joined PubsubTopic, so that its neighbours can tell when it has joined.
 func (m *nodeMember) lobbyPeers() []peer.ID { return m.Relay().Peers(lobbyTopic) }
 
 func (m *nodeMember) join() error {
@@ -94,8 +95,8 @@ type rawMember struct {
 
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	o := t.options.bareOptions()
-	o.Scores = t.mixed
-	if t.hang.delays(i, 0) { // node i is one of those that hang
+	o.Scores = t.mixed       // bare nodes score their peers if the mesh has both kinds of node
+	if t.hang.delays(i, 0) { // node i simulates a hung node, by blocking in its validator
 		o.Validator = func(ctx context.Context, _ peer.ID, _ *pubsub.Message) bool { return t.hang.validate(ctx, nil) == nil }
 	}
 	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, o)

@@ -42,7 +42,7 @@ type member interface {
 	traffic() traffic
 	// awaitAccount returns the node's Account, once the node has finished all work on the messages that it delivered.
 	awaitAccount(context.Context) (Account, error)
-	// These are the methods of Target with the same names, for one node.
+	// The methods below do for one node what the methods of Target with the same names do.
 	losses() []string
 	flush(context.Context) error
 	verify(context.Context) (numRehashed int, err error)

@@ -79,8 +79,8 @@ func treesGoals(trees, raw verdict.Series, p Profile) []verdict.Ratio {
 	}
 }
 
-// MeshRatios returns the ratios of each mesh arm to the mesh arm of bare gossipsub, and the goals that apply to o.
-// There are goals only for the default mesh on loopback, with the archive [Discard].
+// MeshRatios returns the ratios of each mesh [Arm] (a variant to compare) to the mesh arm of bare gossipsub, and the
+// goals that apply to o. There are goals only for the default mesh on loopback, with the archive [Discard].
 func (o Options) MeshRatios() []verdict.Ratio {
 	suffix := networkSuffix(o.Network)
 	meshes := slices.DeleteFunc(slices.Clone(o.arms()), func(a Arm) bool { return a.Scenario != Mesh || a.IsLine() })
@@ -130,7 +130,7 @@ func meshGoalsPlan() Plan {
 		for _, path := range []string{relay.PathZerocopy.String(), PathRaw, rawTuned} {
 			arms = append(arms, meshArm(path, c.suffix))
 		}
-		// arms[0] is zerocopy, arms[1] is raw and arms[2] is rawTuned.
+		// arms[0] is zerocopy, arms[1] is raw and arms[2] is rawTuned: raw with two of zerocopy's settings.
 		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
 			ratiosTo(arms[1], arms[2:], verdict.CPUTime), ratiosTo(arms[2], arms[:1], verdict.CPUTime))
 		if c.network != relay.NetworkWaku {
@@ -179,6 +179,7 @@ func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 		return raw, trees
 	}
 	raw, trees := addPair("+link", nil)
+	// In a hung mesh, up to two nodes do not publish, and block in their validators during the measurement.
 	rawHung, hung := addPair("+hung", func(o Options, t *meshTarget) {
 		t.publishers -= min(2, o.Nodes/4)
 		t.hang = &hang{firstNode: t.publishers, measuredMessages: o.Messages}

@@ -23,8 +23,8 @@ import (
 )
 
 // oneCopyTarget is a Target that gives a lower bound for the cost of the scenario mesh. Each node receives a message
-// exactly once, over TLS, and computes its gossipsub message id. Messages follow spanning trees that open computes in
-// advance. The only allocation per message is its id, and libp2p is not used.
+// exactly once, over TLS, and computes its gossipsub message id. Messages follow precomputed spanning trees.
+// The only allocation per message is its id, and libp2p is not used.
 type oneCopyTarget struct {
 	*deliveryTracker
 	options  NodeOptions
