@@ -95,7 +95,7 @@ type rawMember struct {
 
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	o := t.options.bareOptions()
-	o.Scores = t.mixed       // bare nodes score their peers if the mesh has both kinds of node
+	o.Scores = t.mixed       // turns on gossipsub's peer scoring
 	if t.hang.delays(i, 0) { // node i simulates a hung node, by blocking in its validator
 		o.Validator = func(ctx context.Context, _ peer.ID, _ *pubsub.Message) bool { return t.hang.validate(ctx, nil) == nil }
 	}

@@ -100,7 +100,8 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
 		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
 	treesIndex := find(relay.PathZerocopy.String() + treesSuffix)
-	// The nodes learn each publisher's tree from its messages, so every node must publish during the warm-up.
+	// The nodes learn each publisher's tree from its messages. With fewer warm-up messages than nodes, some trees would
+	// be learned during the measurement.
 	if isDefaultMesh && o.Hash == message.Blake3 && treesIndex >= 0 && o.WarmupMacro >= o.Nodes {
 		return append(ratios, treesGoals(meshes[treesIndex].Series, meshes[rawIndex].Series, o.Profile)...)
 	}
@@ -184,7 +185,7 @@ func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 		t.publishers -= min(2, o.Nodes/4)
 		t.hang = &hang{firstNode: t.publishers, measuredMessages: o.Messages}
 	})
-	// In a mixed mesh, every second node is bare gossipsub that scores its peers.
+	// In mixed, every second node is bare gossipsub that scores its peers. In rawMixed, all nodes are of that kind.
 	rawMixed, mixed := addPair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {
 		arms[i].link = goalLink

@@ -25,7 +25,8 @@ import (
 //
 // Call Warm immediately before the measurement. In the background, the runtime returns free pages to the kernel while
 // the heap is larger than about 1.1 times the heap goal. With GODEBUG=madvdontneed=0, those pages stay mapped.
-// Package interleave sets that for its worker processes, so they may call Warm and then wait for their turn.
+// Package interleave sets that for a worker process unless Job.Cold is set, so such a worker may call Warm and then
+// wait for its turn.
 func Warm(n int) {
 	touchHeap(n)
 	collectGarbage()
