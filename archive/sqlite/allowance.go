@@ -9,16 +9,16 @@ import (
 )
 
 // An allowance records how much one migration made the same messages grow, for example by adding an index.
-// Database.Size subtracts this growth from then on. Otherwise a retention by size would delete messages that the
-// earlier release had room for.
+// Database.Size subtracts this growth from then on. Otherwise a limit on the archive's size would delete messages that
+// the earlier release had room for.
 type allowance struct {
 	before, after int64 // size in bytes of the same messages before and after the migration
 }
 
 // deduct returns bytes, the archive's size, minus the allowance. If the archive is smaller than it was after the
 // migration, the allowance shrinks by the same factor, so that a lowered retention limit takes effect. The factor is
-// computed from bytes, not from the number of messages: deleting a message without freeing a page would otherwise
-// shrink only the allowance, and so raise the result.
+// computed from bytes, not from the number of messages. Otherwise a deletion that frees no page would shrink the
+// allowance but not bytes, and the reported size would rise.
 func (a allowance) deduct(bytes int64) int64 {
 	if bytes >= a.after {
 		return bytes - (a.after - a.before)
@@ -45,7 +45,7 @@ func grantAllowance(ctx context.Context, tx *sql.Tx, version, before int64) erro
 
 // readAllowances returns the allowances of a file in the order in which they are deducted: the latest first.
 func readAllowances(ctx context.Context, db *sql.DB) ([]allowance, error) {
-	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection and leak prepared statements
 	var exists bool
 	err := db.QueryRowContext(ctx, "SELECT count(*) FROM sqlite_schema WHERE name = 'allowances'").Scan(&exists)
 	if err != nil || !exists { // Options.ReadOnly does not migrate, so the table may be missing

@@ -12,9 +12,10 @@ import (
 const maxExtraHoles = 256
 
 // freeDeleted records the places of deleted payloads, and punches holes in the segments (payload files) once the
-// unfreed bytes exceed the size of a segment. emptied lists the segments that have no payloads left.
-// Messages that arrived in timestamp order need no holes, because their whole segments are removed before that.
-// Other messages, such as those that store-sync fetches, lie between messages that stay.
+// deleted payloads that still take disk space ("unfreed" bytes) exceed the size of a segment. emptied lists the
+// segments that have no payloads left. Messages that arrived in timestamp order need no holes, because their whole
+// segments are removed before that size is reached. But old messages that arrive late, as from store-sync, are deleted
+// while their newer neighbours stay.
 func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 	for _, p := range places {
 		d.gaps.add(p)
@@ -38,7 +39,8 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 // Payloads are deleted by timestamp, which is only roughly their order in a segment, and a file system frees
 // only whole blocks. So adjacent ranges are merged, in whatever order they come. A gap also stays after its
 // space was freed: when its neighbour is deleted, one hole covers both, including the block that they share.
-// There is at most one gap for each stored payload, each direct write (see segments.DirectBytes) and each segment.
+// The number of gaps is at most the number of stored payloads, plus that of segments, plus that of large writes that
+// skipped ahead to a block boundary (see segments.DirectBytes).
 type gaps struct {
 	bySegment map[int64][]gap // sorted by offset; no two touch
 	unfreed   int64           // sum of gap.unfreed over all gaps

@@ -39,7 +39,7 @@ func (d *Database) fsync(ctx context.Context) error {
 	}
 	f.start(syncAll)
 	f.mu.Unlock()
-	// Ignore the end of ctx, because the flusher would treat a cancelled job as a failed one.
+	// Ignore ctx's cancellation, because the flusher would treat a cancelled job as a failed one.
 	if _, _, err = d.syncPayloads(context.WithoutCancel(ctx)); err == nil {
 		err = d.syncLog()
 	}

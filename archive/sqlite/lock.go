@@ -12,7 +12,7 @@ import (
 // System calls that are nil where the system lacks them.
 var (
 	flock     func(f *os.File, shared bool) error       // locks f, or returns EWOULDBLOCK
-	chownLike func(name string, like fs.FileInfo) error // gives the file name the owner and group of like
+	chownLike func(name string, like fs.FileInfo) error // copies the owner and group of like to the named file
 )
 
 // inUseError says which process holds the lock of an archive.
@@ -36,7 +36,8 @@ func tryLock(f *os.File, shared bool) error {
 	return err
 }
 
-// lockShared makes lockFile(name) fail until unlock is called, if that file exists. It writes nothing.
+// lockShared takes a shared lock on the named file, so that lockFile(name) fails until unlock is called. It writes
+// nothing, and takes no lock if the file does not exist.
 func lockShared(name string) (unlock func(), err error) {
 	f, err := os.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -19,9 +19,9 @@ import (
 // file corrupts the database. Marks detect such a foreign log.
 //
 // A mark is a random number in the file's header, which is on page 1. The header also keeps the previous mark. A file
-// gets a new mark whenever it is opened for writing, and in the first transaction after each checkpoint. Only that
-// transaction can restart the log. So a log begins with a version of page 1 whose previous mark is the mark that the
-// file had when the log began. No older copy of the file has this mark.
+// gets a new mark whenever it is opened for writing, and in the first transaction after each checkpoint. Only such a
+// transaction can restart the log, that is, overwrite it from the beginning. So if a file has mark A when its log
+// begins, the log's first copy of page 1 has the previous mark A. No older copy of the file has mark A.
 
 // mark is stored in the header field user_version. It is 0 in the files of earlier releases.
 type mark int32
@@ -29,13 +29,13 @@ type mark int32
 func newMark() mark       { return 1 + rand.N[mark](math.MaxInt32) }
 func newBackupMark() mark { return -newMark() }
 
-// isBackup reports whether m is the mark of an unused backup: Backup gives its copy a negative mark, and the next
-// mark is positive.
+// isBackup reports whether m is the mark of a backup that has not been opened for writing. Backup gives its copy a
+// negative mark, and all later marks are positive.
 func (m mark) isBackup() bool { return m < 0 }
 
-// minWrittenCookie is the lowest schema cookie (schema_version) of a file that was opened for writing. It tells such
-// a file apart from a copy made by SQLite's backup API, whose cookie starts at 1. The mark alone cannot do that: such
-// a copy may have the right mark for a log, and yet lack the changes made between the copying and the log's start.
+// minWrittenCookie is the value to which Open raises the schema cookie (schema_version) of a file that it opens for
+// writing. That distinguishes the file from a copy made by SQLite's backup API, whose cookie starts at 1. The mark
+// alone cannot: the copy's mark may match a log, although the file changed after the copy and before that log began.
 const minWrittenCookie = 1 << 20
 
 // header holds the fields of page 1 that show whether a log and a file belong together.
@@ -44,7 +44,10 @@ type header struct {
 	previousMark mark   // application_id: the value of mark before its last change, or the same as mark
 	cookie       uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
 	pages        uint32 // size of the database; a transaction that changes it writes page 1
-	migrated     bool   // versionSQL >= minReadOnlySchema, so Open marks before it migrates; set only by fileHeader
+
+	// sinceSchema5 says that the tables have version 5 (minReadOnlySchema) or later. Open gives such a file a mark
+	// before it migrates the tables. Only fileHeader sets this field.
+	sinceSchema5 bool
 }
 
 // logFit says how likely it is that a log was written for a file.
@@ -56,12 +59,12 @@ const (
 	ownLog                    // written for this file
 )
 
-// fitTo compares h, a header found in a log, with the header of the database file.
+// fitTo judges whether a log belongs to a database file. h is a header from the log, and file is the file's header.
 func (h header) fitTo(file header) logFit {
 	switch {
 	case h.mark != file.mark && h.previousMark != file.mark, h.cookie < file.cookie:
 		return foreignLog
-	case file.mark == 0 && file.cookie == 1 && h.cookie > 1 && file.migrated:
+	case file.mark == 0 && file.cookie == 1 && h.cookie > 1 && file.sinceSchema5:
 		// The file is a backup made by an earlier release, and the log belongs to the file that was backed up.
 		return foreignLog
 	case file.mark == 0, h.cookie > file.cookie:
@@ -90,7 +93,7 @@ func setMarkSQL(previous, m mark) string {
 
 // changeMark replaces the file's mark m by next(m), and stores m as the previous mark.
 func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
-	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection and leak prepared statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -103,14 +106,14 @@ func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
 	if _, err = tx.ExecContext(ctx, setMarkSQL(m, next(m))); err == nil {
 		err = tx.Commit()
 	}
-	if isDiskFull(err) && !m.isBackup() { // go on: the archive can still be read, and its log fits the old mark
+	if isDiskFull(err) && !m.isBackup() { // ignore: the archive stays readable, and its log matches the old mark
 		return nil
 	}
 	return err
 }
 
-// renewMark gives the file a new mark. If the file is a backup, this must be the first write to it: until a checkpoint
-// moves the new mark into the file, the previous mark in this transaction shows that the log belongs to the file.
+// renewMark gives the file a new mark. If the file is a backup, this must be the first write to it. The write puts the
+// backup's mark into the log as the previous mark, which ties the log to the file until the next checkpoint.
 func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.changeMark(ctx, func(mark) mark { return newMark() }); err != nil {
 		return err
@@ -118,8 +121,9 @@ func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.raiseCookie(ctx); err != nil {
 		return err
 	}
-	// Checkpoint, so that the write below restarts the log, which then no longer contains the former mark and does not
-	// fit earlier copies of the file. If a reader or a full disk prevents this, a later checkpoint has the same effect.
+	// Checkpoint, so that the changeMark below restarts the log. The log then no longer contains the former mark, and
+	// so does not match earlier copies of the file. If a reader or a full disk prevents this, a later checkpoint has
+	// the same effect.
 	if _, _, _, err := d.checkpointWAL(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
 		return err
 	}
@@ -128,7 +132,7 @@ func (d *Database) renewMark(ctx context.Context) error {
 
 // raiseCookie raises schema_version to at least minWrittenCookie.
 func (d *Database) raiseCookie(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection and leak prepared statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -199,7 +203,7 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 		return false, err
 	}
 	if now, _ := fileHeader(ctx, file); now != fileHdr || logSalts(file+"-wal") != salts {
-		return false, ctx.Err() // a process is using the file with this log
+		return false, ctx.Err() // the file or the log has just changed, so a process is using them together
 	}
 	if bestFit == foreignLog && changesHeader {
 		return true, nil
@@ -226,7 +230,7 @@ func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count FROM pragma_user_version, pragma_schema_version, pragma_page_count
 		WHERE EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'messages')`).Scan(&h.mark, &h.cookie, &h.pages)
 	var version int64
-	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= minReadOnlySchema
+	h.sinceSchema5 = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= minReadOnlySchema
 	return h, err == nil
 }
 

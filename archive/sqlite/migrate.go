@@ -107,7 +107,7 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	migrate := func() error { return d.migrateToLatest(ctx) }
 	err := d.withTempDir(migrate)
 	if isCorrupt(err) {
-		if err = d.dropUnindexable(ctx); err == nil {
+		if err = d.deleteUnindexableRows(ctx); err == nil {
 			err = d.withTempDir(migrate)
 		}
 	}

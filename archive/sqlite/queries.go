@@ -10,11 +10,11 @@ import (
 	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
-// gate limits how many SQL statements of queries run at once, and can pause them. SQLite restarts the write-ahead log
-// only when nobody reads the log, and with overlapping queries that would never happen.
+// gate limits how many SQL statements of queries run at once, and can pause them. SQLite reuses the write-ahead log
+// from its start only when nobody reads the log, and with overlapping queries that would never happen.
 type gate struct {
-	// slots has room for one statement per connection. Statements queue here rather than on running, so that
-	// pause does not wait behind the queued ones.
+	// slots has room for one statement per connection. Statements queue here rather than on the semaphore below, so
+	// that pause does not wait behind the queued ones.
 	slots   chan struct{}
 	running *semaphore.Weighted // a statement holds 1 unit, pause holds all units
 
@@ -76,8 +76,9 @@ func (d *Database) runInterruptible(ctx context.Context, query func(context.Cont
 			return false, err
 		}
 		defer d.mu.RUnlock()
-		// Upkeep reads, such as the retention's, are not interrupted. An interrupted connection is closed, and
-		// closeAll needs an open connection in d.upkeepReader to close last.
+		// Do not interrupt maintenance reads (upkeep.Marked), because that would close their connection in
+		// d.upkeepReader. After a failed fsync, closeAll must close such a read-only connection last, so that SQLite
+		// does not checkpoint.
 		if d.segmentDir == nil || upkeep.Marked(ctx) {
 			return false, query(ctx)
 		}
@@ -94,8 +95,8 @@ func (d *Database) runInterruptible(ctx context.Context, query func(context.Cont
 	}
 }
 
-// withReadPool calls statement with d.upkeepReader if ctx marks an upkeep read, such as one for the retention (see
-// package upkeep). Otherwise it waits at d.queryGate, and calls statement with d.reader.
+// withReadPool calls statement with d.upkeepReader if ctx marks a maintenance read, such as one for pruning old
+// messages (see package upkeep). Otherwise it waits at d.queryGate, and calls statement with d.reader.
 func (d *Database) withReadPool(ctx context.Context, statement func(*sql.DB) error) error {
 	if upkeep.Marked(ctx) {
 		return statement(d.upkeepReader)

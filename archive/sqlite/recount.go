@@ -5,8 +5,9 @@ import (
 	"errors"
 )
 
-// driftSQL returns the number of rows minus the number of messages recorded in the table segments. It reads only
-// the smallest index. The inserts and deletions of this package leave the result as it is.
+// driftSQL returns the number of rows minus the number of messages recorded in the table segments. That table has the
+// totals of each segment (payload file). The query reads only the smallest index. This package's inserts and deletions
+// change both numbers equally.
 const driftSQL = `SELECT (SELECT count(*) FROM messages) - (SELECT ifnull(sum(messages), 0) FROM segments)`
 
 // correctionsSQL returns the messages and bytes to add to each segment's totals to match the rows. It reads all rows.
@@ -30,7 +31,7 @@ func (d *Database) recount(ctx context.Context) error {
 		corrections, err = d.findCorrections(ctx)
 		return err
 	})
-	if isCorrupt(err) { // do not stop the retention; deleteDamaged will recount the segments
+	if isCorrupt(err) { // an error would stop the pruning of old messages; deleteDamaged will recount
 		return nil
 	}
 	if err != nil || len(corrections) == 0 {
@@ -69,7 +70,7 @@ func (d *Database) applyCorrections(ctx context.Context, corrections []segmentCh
 		return err
 	}
 	defer d.mu.RUnlock()
-	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection and leak prepared statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
