@@ -7,6 +7,9 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
+// The aliasing check runs tests to find uses of borrowed bytes that are no longer valid, such as a read of a buffer
+// after it went back to its pool. This file classifies what the check has found.
+
 // A Loan says how code came to use bytes that it does not own. It is the type of the values of [verdict.AliasUse.Kind].
 type Loan string
 
@@ -39,7 +42,7 @@ const (
 	EndWritten     Ending = "written"     // other code that shares the bytes has written to them
 
 	// EndShared means that the bytes have outlived a call, but are still valid. It is never a fault.
-	// [verdict.CopyOutlives] says the same about a removed copy.
+	// [verdict.CopyOutlives] is the corresponding state of a line from which the change has removed a copy.
 	EndShared Ending = "shared"
 )
 
@@ -60,9 +63,9 @@ func IsKnownFromPut(use verdict.AliasUse) bool {
 // shows only in some runs.
 //
 // A use of bytes that the base copied is always new. Any other use is old if the base has one whose bytes were borrowed
-// and released in the same way and at the same lines. The line that uses the bytes must match only if a changed line is
-// involved. That is because only the first use of borrowed bytes is recorded, and in concurrent code chance decides
-// which use comes first.
+// and released in the same way and at the same lines. The lines that use the bytes may differ, because only the first
+// use of borrowed bytes is recorded, and in concurrent code chance decides which use comes first. But if the use has a
+// changed line in one of its call stacks, those lines must match too.
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
@@ -87,11 +90,11 @@ type RemovedCopies struct {
 	Unsafe    []verdict.AliasCopy // the bytes are used after they became invalid, and the user has not accepted that
 	ToReview  []verdict.AliasCopy
 	Accepted  []verdict.AliasCopy // the user has accepted the line, or each invalid use of its bytes
-	Contained []verdict.AliasCopy // see verdict.CopyContained
-	Unshared  []verdict.AliasCopy // see verdict.CopyUnshared
+	Contained []verdict.AliasCopy // the bytes were only passed to a call, and only read until it returned
+	Unshared  []verdict.AliasCopy // the copy is gone, but no bytes are shared
 }
 
-// SortCopies puts each removed copy into exactly one group. uses is the result certain of [NewUses].
+// SortCopies puts each removed copy into exactly one group. uses is the first result of [NewUses].
 //
 // ToReview gets each copy that fits no other group. That includes a copy whose only invalid use is doubtful, so that
 // the copy is still reported.
@@ -115,7 +118,7 @@ func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted Rem
 }
 
 // usesOf returns the uses whose Lent or Changed line is the line of the removed copy c. If c has the state CopyInvalid,
-// any line of its function matches, because a call stack may name another line of the same statement.
+// any line of c's function matches, because a call stack may name another line of the same statement.
 func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (found []verdict.AliasUse) {
 	isCopy := func(line verdict.CodeLine) bool {
 		return line.At == c.Line.At || c.State == verdict.CopyInvalid && line.Function != "" && line.Function == c.Line.Function

@@ -10,7 +10,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// HasExactBytes reports whether both sides of p had the same workload and have exact bytes for each call site.
+// HasExactBytes reports whether the runs of p before and after the change had the same workload, and have exact byte
+// counts for each call site.
 func (c *Comparison) HasExactBytes(p Pair) bool {
 	lacksBytes := func(f verdict.Fact) bool { return f.Count > 0 && f.Bytes == 0 }
 	// If a result file has only rounded bytes, they are stored as samples under the name of the exact metric.
@@ -40,8 +41,8 @@ func (c *Comparison) OtherWorkload(p Pair) string {
 }
 
 // A workload is what a record says about the messages that were sent. profile names the mix of message sizes, and
-// description is a longer text that includes the profile. A lock file has only the description, and the published
-// baseline CSV has only the profile.
+// description is a longer text that includes the profile. A lock file (stored baseline counts) has only the
+// description, and the published CSV of another implementation has only the profile.
 type workload struct{ description, profile string }
 
 func workloadOf(settings map[string]string) workload {

@@ -25,7 +25,7 @@ func Caveats(r verdict.Record) (notes []string) {
 		if !event.Copy.In(run.Counted) {
 			notes = append(notes, "copies are n/a on the platform or release of Go of "+run.Scenario)
 		}
-		if run.Messages == 0 { // the run is from a lock, or its number of messages is estimated
+		if run.Messages == 0 { // the run is from a lock file (stored counts), or its number of messages is estimated
 			continue
 		}
 		if run.Messages < rule.FewMessages {

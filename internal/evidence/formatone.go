@@ -11,12 +11,15 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// FormatOneHint is the note for a comparison with something that came from a trace of format 1.
+// Format 1 is the oldest trace format. It counted less than later ones, so a later trace is reduced to what format 1
+// would have counted before the two are compared. A lock is a file that stores the counts of a result as a baseline.
+
+// FormatOneHint is the note for a comparison with a trace of format 1, or with a file written from one.
 const FormatOneHint = "the baseline comes from a trace of format 1, so only what that counted is compared: own code's events of 1 kB or more, " +
 	"and no copies but bytes.Clone. Regenerate it from a new trace with msgpath lock or msgpath gate init"
 
-// AlignFormats converts a trace of format 2 or later to format 1 if the other record is a trace of format 1 or its
-// lock. aligned reports whether it converted one.
+// AlignFormats converts a trace of format 2 or later to format 1 if the other record is a trace of format 1 or a lock
+// written from one. aligned reports whether it converted one.
 func AlignFormats(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	switch {
 	case !before.IsTrace() || !after.IsTrace() || before.HasUnits() == after.HasUnits():
@@ -73,7 +76,7 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 
 // formatOneFacts adds up chains, the events of single call stacks, as format 1 did. That format assumed that benchmarks
 // with equally many messages work on the same messages, and added their counts. If several such sums exist for a call
-// site and event, the highest becomes the fact.
+// site and event, only the highest is returned.
 func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.Chain) (facts []verdict.Fact, lines []verdict.Line) {
 	type key struct {
 		verdict.Place
@@ -104,7 +107,8 @@ func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.
 	return facts, lines
 }
 
-// formatOneChains returns the chains that format 1 would have counted as work on messages. size is the message size.
+// formatOneChains returns the chains (call stacks) that format 1 would have counted as work on messages. size is the
+// message size, and old is as for [AsFormatOne].
 func formatOneChains(chains []verdict.Chain, size float64, old verdict.Record) []verdict.Chain {
 	minBytes := float64(formatOneMinBytes)
 	if size < minBytes {

@@ -7,11 +7,12 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// FormatThreeHint is the note for a comparison that leaves out what format 4 has added.
+// FormatThreeHint is the note for a comparison that ignores the events that only trace format 4 counts.
 const FormatThreeHint = "the baseline comes from a trace of format 3 or earlier, which counted fewer codecs, hashes and signatures, " +
 	"so the others are not compared. Regenerate it from a new trace"
 
-// mixedLockHint is the note for a comparison that cannot leave out what format 4 has added, because it is in a lock.
+// mixedLockHint is the note for comparing format 2 or 3 with a lock (a file of stored counts) of format 4. The events
+// that only format 4 counts cannot be removed from a lock.
 const mixedLockHint = "a lock of format 4 may have work that the earlier format on the other side did not count, so give its trace instead"
 
 // predatesFormatFour reports whether f is a trace of format 2 or 3, or the lock of one.
@@ -19,7 +20,8 @@ func predatesFormatFour(f format.Format) bool {
 	return f.Source() == format.Trace2 || f.Source() == format.Trace3
 }
 
-// alignFormatThree converts to format 3 the series of each record that the other record has in format 2 or 3.
+// alignFormatThree finds each series (benchmark) that one record has in format 2 or 3, and converts the same series in
+// the other record to format 3.
 func alignFormatThree(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	alignedBefore, beforeChanged := AsFormatThree(before, seriesIn(after, predatesFormatFour))
 	alignedAfter, afterChanged := AsFormatThree(after, seriesIn(before, predatesFormatFour))
@@ -38,16 +40,16 @@ func seriesIn(r verdict.Record, wanted func(format.Format) bool) func(verdict.Se
 	return func(s verdict.Series) bool { return found[s] }
 }
 
-// AsFormatThree returns r with the figures that format 3 would have given for the series that in selects. It reports
-// whether any figures differ.
-func AsFormatThree(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Record, changed bool) {
+// AsFormatThree returns r with the figures that format 3 would have given for the series for which isSelected is true.
+// A newer trace stores those figures in Run.Format3. changed reports whether any of them differ.
+func AsFormatThree(r verdict.Record, isSelected func(verdict.Series) bool) (_ verdict.Record, changed bool) {
 	type key struct {
 		verdict.Series
 		run int
 	}
 	replaced := make(map[key]bool)
 	for _, run := range r.Runs {
-		if run.Format3 != nil && in(run.Series) {
+		if run.Format3 != nil && isSelected(run.Series) {
 			replaced[key{run.Series, run.Number}] = true
 		}
 	}
@@ -63,7 +65,7 @@ func AsFormatThree(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Re
 	for i := range r.Runs {
 		run := &r.Runs[i]
 		old := run.Format3
-		if old == nil || !in(run.Series) {
+		if old == nil || !isSelected(run.Series) {
 			continue
 		}
 		run.Format3 = nil

@@ -7,11 +7,12 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// FormatTwoHint is the note for a comparison that leaves out codecs.
+// FormatTwoHint is the note for a comparison that ignores the codecs that trace format 2 did not count.
 const FormatTwoHint = "the baseline comes from a trace of format 2, which did not cover segmentio/encoding and sonic, so their events are not compared. " +
 	"Regenerate it from a new trace"
 
-// alignFormatTwo removes the codecs that format 2 did not cover from the series that the other record has in format 2.
+// alignFormatTwo finds each series (benchmark) that one record has in trace format 2. From the same series in the other
+// record, it removes the events of the codecs that format 2 did not cover.
 func alignFormatTwo(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	isOld := func(f format.Format) bool { return f.Source() == format.Trace2 }
 	alignedBefore, beforeChanged := AsFormatTwo(before, seriesIn(after, isOld))
@@ -19,14 +20,14 @@ func alignFormatTwo(before, after verdict.Record) (_, _ verdict.Record, aligned 
 	return alignedBefore, alignedAfter, beforeChanged || afterChanged
 }
 
-// AsFormatTwo returns r without the events of codecs that format 2 did not cover, in the series that in selects.
-// It reports whether there were any such events.
-func AsFormatTwo(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Record, changed bool) {
+// AsFormatTwo returns r without the events of codecs that format 2 did not cover, in the series for which isSelected is
+// true. It reports whether there were any such events.
+func AsFormatTwo(r verdict.Record, isSelected func(verdict.Series) bool) (_ verdict.Record, changed bool) {
 	type key struct {
 		verdict.Place
 		run int
 	}
-	drop := func(c verdict.Chain) bool { return c.NewCodec && in(c.Series) }
+	drop := func(c verdict.Chain) bool { return c.NewCodec && isSelected(c.Series) }
 	dropped := make(map[key][]verdict.Chain)
 	for _, c := range r.Chains {
 		if drop(c) {

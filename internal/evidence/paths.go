@@ -8,8 +8,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// BaselinePath is the Series.Path of the variant of the code that reproduces the relay measured in the published
-// baseline CSV. That CSV has no path column, so its own series have an empty path.
+// A series is one scenario (a benchmark) on one path (a variant of the code).
+
+// BaselinePath is the path that reproduces another implementation of the relay, whose results were published as a CSV.
+// That CSV has no path column, so its own series have an empty path.
 const BaselinePath = "baseline"
 
 // PathsAligned is the note for a [Pair] whose field Foreign is set.
@@ -33,16 +35,16 @@ func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Serie
 	return before.Renamed(newNames), renamed
 }
 
-// StandsForBaseline reports whether s is treated as if it had the path [BaselinePath], so that a budget's limits for
-// that path apply to it. That holds if s is from a CSV without paths, and x has no such path for the scenario of s.
-// x is the index of a record that [Check] has returned.
+// StandsForBaseline reports whether s is treated as if it had the path [BaselinePath], so that the limits that a budget
+// file sets for that path apply to s. That holds if s is from a CSV without paths, and x has no series with
+// BaselinePath for the scenario of s. x is the index of a record that [Check] has returned.
 func StandsForBaseline(x *verdict.Index, s verdict.Series) bool {
 	isPathless := s.Path == "" && FormatOf(x.Of(s).Runs[0]) == format.CSV
 	return isPathless && !x.Has(verdict.Series{Scenario: s.Scenario, Path: BaselinePath})
 }
 
-// IsSelection reports whether part has exactly the series of whole that match some set of scenarios and some set of
-// paths. The result is false if a series was renamed, or if part lacks one of those combinations.
+// IsSelection reports whether part has the series that remain when whole is filtered by the scenarios and the paths
+// that occur in part. It is false if a series was renamed, or if part lacks one of the remaining series.
 func IsSelection(part, whole verdict.Record) bool {
 	part, _ = alignPaths(part, whole)
 	inPart := setOf(part.Series())

@@ -29,8 +29,9 @@ func TraceChanges(before, after map[string]string) (clauses []string) {
 	return clauses
 }
 
-// DroppedEvents returns the events that were added with --event in the settings before, and are not in the settings
-// after. An event counts as renamed, and not as dropped, if after has at least as many of its kind, such as decode.
+// DroppedEvents returns the user-defined events (--event KIND=FUNCTION) that the settings before have, and the settings
+// after lack. If after has at least as many events of a kind, such as decode, the missing ones of that kind count as
+// renamed, and are not returned.
 func DroppedEvents(before, after map[string]string) (dropped []string) {
 	eventsBefore, eventsAfter := eventsByKind(before), eventsByKind(after)
 	for kind, events := range eventsBefore {

@@ -10,7 +10,7 @@ const (
 	Unknown Kind = iota
 	Decode
 	Hash
-	IDHash
+	IDHash // the hash that gives a message its gossipsub ID
 	Encode
 	Copy
 	Sign

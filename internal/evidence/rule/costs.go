@@ -10,9 +10,9 @@ import (
 const (
 	halfEvent               = 0.5  // events per message; halfway between no change and one more event
 	allocatedBytesTolerance = 0.02 // share of the bytes before the change
-	// tolerancePerCopy is the rise in allocations that is tolerated for each copy that an iteration makes, and the rise
-	// in allocated bytes for each byte that it copies. An iteration with thousands of copies takes so long that timers
-	// and garbage collections occur in every iteration.
+	// tolerancePerCopy widens the tolerances for long iterations. An iteration with thousands of copies takes so long
+	// that timers and garbage collections occur in every iteration. So each copy allows this many more allocations, and
+	// each copied byte this many more allocated bytes.
 	tolerancePerCopy = 0.001
 )
 
@@ -34,10 +34,10 @@ func costTolerance(before Work) float64 { return max(halfEvent, tolerancePerCopy
 
 // steadyAllocationsRose reports whether the traced program's own code allocates more often for every message.
 //
-// The steady count has only the allocations that every message makes, so it can rise without any new allocation: the
-// program takes an allocation over from a library, two lines that took turns are merged, or a varying count happens to
-// be a whole number. So the raw count, which has all allocations, must rise by more than half as much. Changes that
-// backgroundRise attributes to noise do not count towards that.
+// The steady count has only the allocations that every message makes, so it can rise without any new allocation: an
+// allocation moves from a library into the program, two lines that each allocated for some of the messages are merged,
+// or a varying count happens to be a whole number. So the raw count, which has all allocations, must rise by more than
+// half as much as the steady count. Changes that backgroundRise attributes to noise do not count towards that.
 func steadyAllocationsRose(before, after Work) bool {
 	steadyRise := after.Steady - before.Steady
 	rawRise := after.Count - before.Count - backgroundRise(before, after)
@@ -47,7 +47,7 @@ func steadyAllocationsRose(before, after Work) bool {
 
 // reclassifiedAsSteady returns by how much the steady counts of call sites rose beyond their raw counts. Those
 // allocations are not new, but were not classified as steady before. This happens when unchanged code is compared with
-// a lock file from an earlier msgpath, which excluded more small functions from the steady count.
+// a lock file (stored counts) from an earlier msgpath, which excluded more small functions from the steady count.
 func reclassifiedAsSteady(before, after Work) (count float64) {
 	baseline := before.amountsBySite()
 	for _, site := range after.Sites {

@@ -13,8 +13,8 @@ package rule
 // new wrapper changes only Delegated, and replacing a method by a codec changes only HandWritten. The same holds for a
 // hand-written hash that calls another hash.
 
-// Displaced returns how many calls of hand-written methods are counted in from, but not in to, because the methods call
-// a codec there and the codec is counted instead.
+// Displaced returns how many calls of hand-written methods the run "from" counts and the run "to" does not, because in
+// "to" the methods call a codec, which is counted instead.
 func Displaced(from, to Amount) float64 {
 	displaced := min(from.HandWritten-to.HandWritten, to.Delegated-from.Delegated)
 	if displaced <= countTolerance {

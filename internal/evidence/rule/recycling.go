@@ -3,9 +3,10 @@ package rule
 import "slices"
 
 // A pool allocates when it has no free object, which is called a miss. The number of misses depends on scheduling and
-// garbage collection, so they are not in a trace's steady count. A change that stops a pool from recycling objects is
-// distinguished from that noise by the size of the rise, and by repeated runs. A miss cannot be recognized by its call
-// stack, because many pools are not a sync.Pool or have no function New.
+// garbage collection, so a trace leaves them out of its steady count (the allocations that every message makes). A
+// change that stops a pool from recycling objects is distinguished from that noise by the size of the rise, and by
+// repeated runs. A miss cannot be recognized by its call stack, because many pools are not a sync.Pool or have no
+// function New.
 
 // recyclesLess reports whether after allocates as if a pool had stopped recycling. The total bytes must have risen by
 // over 10 %, and some call site must make over one more allocation per five messages. The second condition ignores a
@@ -30,7 +31,7 @@ func recyclesLess(before, after Work) bool {
 }
 
 // stoppedRecycling reports whether recyclesLess holds for every pair of a run before and a run after, and
-// the gap between the sides' allocated bytes is more than half as wide as the range of either side.
+// the ranges of allocated bytes before and after are separated by more than half the width of the wider range.
 func stoppedRecycling(before, after []Work) bool {
 	for _, runBefore := range before {
 		if slices.ContainsFunc(after, func(runAfter Work) bool { return !recyclesLess(runBefore, runAfter) }) {

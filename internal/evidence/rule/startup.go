@@ -6,7 +6,7 @@ import "math"
 // distinguished from work that is done for every tenth message.
 const FewMessages = 20
 
-// Recurs reports whether count, a call stack's events per message, is too high to be a leftover of set-up.
+// Recurs reports whether count, a call stack's events per message, is too high to be one-time set-up work.
 func Recurs(count float64) bool { return count > countTolerance }
 
 // DoesNotGrow reports whether the work of a call stack is independent of b.N, and so is set-up or clean-up inside the
@@ -47,8 +47,8 @@ func WarmUpEvents(probe, total Amount, n float64) float64 {
 func EndOfStartUp(messages int) int { return max(1, messages/4) }
 
 // EndOfWorkerSetUp returns the iteration of a benchmark loop by which all workers are assumed to have done their
-// set-up, such as a handshake. A call stack that stops earlier counts as set-up if it also ran with b.N = 1 and does
-// not grow.
+// set-up, such as a handshake. A call stack that stops earlier counts as set-up if it also ran with b.N = 1 and its
+// work does not grow with b.N.
 func EndOfWorkerSetUp(iterations uint64) uint64 { return iterations * 3 / 4 }
 
 // The remaining rules are for a program that does not declare what a message is. Its number of messages is estimated.
@@ -72,8 +72,8 @@ func IsOccasional(count, messages float64) bool {
 	return count < min(minRecurringEvents, messages/minRecurringEvents)
 }
 
-// WholeEvents rounds a count per message from a trace of format 1 to remove its noise. Such a trace begins and ends
-// while a few messages are in flight, and counts a few other messages twice.
+// WholeEvents rounds a count per message from a trace of format 1, the oldest, to remove its noise. Such a trace begins
+// and ends while a few messages are in flight, and counts a few other messages twice.
 func WholeEvents(count, messages float64) float64 {
 	const inFlight = 3 // messages
 	whole := math.Round(count)

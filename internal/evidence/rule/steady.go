@@ -84,14 +84,15 @@ func AccumulatesMessages(total Amount, messages, size float64) bool {
 // distinguishes the allocations that every message makes from those that depend on scheduling and garbage collection,
 // such as those of an empty pool. Call stacks cannot distinguish them, because many pools have no function New.
 func IsWholeRate(rate float64) bool {
-	const inFlightTolerance = 0.045 // allocations per message, for messages in flight; less than ranges.slack
+	const inFlightTolerance = 0.045 // allows for messages in flight; below the 0.05 that repeated runs may differ by
 	return rate > halfEvent && isWhole(rate, inFlightTolerance)
 }
 
 // SteadyRate returns the part of rate, a source line's allocations per message, that every run would have. A whole rate
 // (see [IsWholeRate]) counts in full. Any other rate depends on scheduling or on the content of the messages. It counts
-// as 0 if reused says that the memory may be reused, as in a pool. Otherwise the result goes from 0 at rampStart to at
-// most 1 from rampEnd on. It rises linearly, because noise could carry a rate across a sharp threshold.
+// as 0 if reused says that the memory may be reused, as in a pool. Otherwise the result is 0 up to a rate of rampStart,
+// and rises linearly to 1 at rampEnd, but never exceeds rate or 1. With a sharp threshold instead, noise could flip the
+// result.
 func SteadyRate(rate float64, reused bool) float64 {
 	const (
 		rampStart = 0.75
@@ -108,11 +109,12 @@ func SteadyRate(rate float64, reused bool) float64 {
 }
 
 // SteadyGrowth returns the steady count, over a whole run, of a call stack that allocates to grow a slice, a buffer or
-// a map. total.Steady is the stack's share of [SteadyRate]. pooled says that the stack allocates for a pool.
+// a map. total.Steady is the stack's part of the steady count that [SteadyRate] gives its source line. pooled says that
+// the stack allocates for a pool.
 //
-// How often a container grows depends on sizes, so the result is capped. If the stack is not pooled and allocates
-// several times per message, up to two allocations per message count: a container that outlives the messages grows
-// that often only if it is from a pool. In all other cases, at most one allocation per message counts.
+// How often a container grows depends on sizes, so the result is capped. The cap is normally one allocation per
+// message. It is two if the stack is not pooled and allocates several times per message. Such a container is taken to
+// be new for each message, because a long-lived one grows that often only if it is from a pool.
 func SteadyGrowth(total Amount, messages float64, pooled bool) float64 {
 	const minStepsPerMessage = 1.5
 	if !pooled && total.Count >= minStepsPerMessage*messages {

@@ -17,8 +17,8 @@ func (s Suite) MayDiffer() bool {
 	return !isSame && (s.All.differsInEveryRun() || s.Changed.differsInEveryRun())
 }
 
-// Differs reports whether the runs establish a difference. onlyChanged says that it is the difference of s.Changed, and
-// not of s.All. That happens if s.Other varies without a clear change, because its noise could hide the difference.
+// Differs reports whether the runs establish a difference. If s.Other varies without a clear change, its noise could
+// hide a difference in s.All. A difference in s.Changed is then enough, and onlyChanged reports that case.
 func (s Suite) Differs() (differs, onlyChanged bool) {
 	other := s.Other.rangesOf(ByCount)
 	switch {
