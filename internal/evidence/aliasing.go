@@ -94,27 +94,27 @@ type RemovedCopies struct {
 	Unshared  []verdict.AliasCopy // the copy is gone, but no bytes are shared
 }
 
-// SortCopies puts each removed copy into exactly one group. uses is the first result of [NewUses].
+// GroupCopies puts each removed copy into exactly one group. uses is the first result of [NewUses].
 //
 // ToReview gets each copy that fits no other group. That includes a copy whose only invalid use is doubtful, so that
 // the copy is still reported.
-func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted RemovedCopies) {
+func GroupCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (groups RemovedCopies) {
 	for _, c := range copies {
 		copyUses := usesOf(c, uses)
 		switch {
 		case slices.ContainsFunc(copyUses, func(use verdict.AliasUse) bool { return use.Accepted == "" }):
-			sorted.Unsafe = append(sorted.Unsafe, c)
+			groups.Unsafe = append(groups.Unsafe, c)
 		case len(copyUses) == 0 && c.State == verdict.CopyContained:
-			sorted.Contained = append(sorted.Contained, c)
+			groups.Contained = append(groups.Contained, c)
 		case len(copyUses) == 0 && c.State == verdict.CopyUnshared:
-			sorted.Unshared = append(sorted.Unshared, c)
+			groups.Unshared = append(groups.Unshared, c)
 		case len(copyUses) > 0 || c.Accepted != "":
-			sorted.Accepted = append(sorted.Accepted, c)
+			groups.Accepted = append(groups.Accepted, c)
 		default:
-			sorted.ToReview = append(sorted.ToReview, c)
+			groups.ToReview = append(groups.ToReview, c)
 		}
 	}
-	return sorted
+	return groups
 }
 
 // usesOf returns the uses whose Lent or Changed line is the line of the removed copy c. If c has the state CopyInvalid,

@@ -14,8 +14,8 @@ import (
 // That CSV has no path column, so its own series have an empty path.
 const BaselinePath = "baseline"
 
-// PathsAligned is the note for a [Pair] whose field Foreign is set.
-const PathsAligned = "rows without a path are compared with path " + BaselinePath
+// PathsAlignedNote is the note for a [Pair] whose field Foreign is set.
+const PathsAlignedNote = "rows without a path are compared with path " + BaselinePath
 
 // alignPaths renames the series of before so that a series without a path on one side is paired with
 // [BaselinePath] on the other. It also returns the set of the new names.

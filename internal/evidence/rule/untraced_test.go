@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-func TestUntracedLength(t *testing.T) {
+func TestUntracedIterationFactor(t *testing.T) {
 	table[int]{
-		"too quick to time": {UntracedLength(0), 10},
-		"slower":            {UntracedLength(100 * time.Millisecond), 5},
-		"slow":              {UntracedLength(time.Minute), 1},
+		"too quick to time": {UntracedIterationFactor(0), 10},
+		"slower":            {UntracedIterationFactor(100 * time.Millisecond), 5},
+		"slow":              {UntracedIterationFactor(time.Minute), 1},
 	}.check(t)
 }
 
