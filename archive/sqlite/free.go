@@ -39,7 +39,7 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 // Payloads are deleted by timestamp, which is only roughly their order in a segment, and a file system frees
 // only whole blocks. So adjacent ranges are merged, in whatever order they come. A gap also stays after its
 // space was freed: when its neighbour is deleted, one hole covers both, including the block that they share.
-// The number of gaps is at most the number of stored payloads, plus that of segments, plus that of large writes that
+// There is at most one gap for each stored payload, one for each segment, and one for each large write that
 // skipped ahead to a block boundary (see segments.DirectBytes).
 type gaps struct {
 	bySegment map[int64][]gap // sorted by offset; no two touch

@@ -126,7 +126,7 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 // migrateToLatest applies the migrations after minReadOnlySchema. Unlike goose it uses one transaction, so that
 // no crash leaves a new index without the record of its size (see type allowance).
 func (d *Database) migrateToLatest(ctx context.Context) error {
-	// Cancellation could close the connection; see type statements.
+	// Cancellation could close the connection and leak prepared statements.
 	tx, err := d.writer.BeginTx(context.WithoutCancel(ctx), nil)
 	if err != nil {
 		return err

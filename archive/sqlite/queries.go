@@ -77,8 +77,8 @@ func (d *Database) runInterruptible(ctx context.Context, query func(context.Cont
 		}
 		defer d.mu.RUnlock()
 		// Do not interrupt maintenance reads (upkeep.Marked), because that would close their connection in
-		// d.upkeepReader. After a failed fsync, closeAll must close such a read-only connection last, so that SQLite
-		// does not checkpoint.
+		// d.upkeepReader. A read-only connection must stay open: after a failed fsync, closeAll closes one last, so
+		// that SQLite does not checkpoint.
 		if d.segmentDir == nil || upkeep.Marked(ctx) {
 			return false, query(ctx)
 		}

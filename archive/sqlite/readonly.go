@@ -23,7 +23,7 @@ func (d *Database) setImmutableIfUnwritable(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = db.Close() }() // read-only
-	_, err = readMark(ctx, db)
+	_, err = readMark(ctx, db)        // only to see whether SQLite can read the file
 	sqliteErr, ok := errors.AsType[*sqlite.Error](err)
 	if !ok || sqliteErr.Code() != sqlite3.SQLITE_READONLY_DIRECTORY && sqliteErr.Code()&0xff != sqlite3.SQLITE_CANTOPEN {
 		return nil // other errors are left to Database.migrate

@@ -11,5 +11,5 @@ const (
 	VerdictBetter          = "BETTER"
 	VerdictSame            = "SAME"
 	VerdictNotCompared     = "NOT COMPARED" // no benchmark ran a changed function, or none could be compared
-	VerdictCheaper         = "CHEAPER"
+	VerdictCheaper         = "CHEAPER"      // the counterpart of VerdictCostlier, for a fall
 )

@@ -30,8 +30,8 @@ type MessageSize struct {
 	Largest float64 // the largest size per message among the events; at least Bytes
 }
 
-// InferSize infers the size of a message from a run's events. bytes has the size of the largest events of each kind.
-// For an event that handles a batch, that is the size per message.
+// InferSize infers the size of a message from a run's events. bytes maps each kind to the size of its largest
+// events. For an event that handles a batch, bytes has the size per message.
 //
 // The inferred size should stay the same when the code changes. So it is taken from copies only if they are far larger
 // than all other events. If the two largest kinds are of similar size, such as an encoding and a hash of its payload,
