@@ -113,7 +113,8 @@ func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
 }
 
 // renewMark gives the file a new mark. If the file is a backup, this must be the first write to it. The write puts the
-// backup's mark into the log as the previous mark, which ties the log to the file until the next checkpoint.
+// backup's mark into the log as the previous mark, which ties the log to the file until a checkpoint moves the new
+// mark into the file.
 func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.changeMark(ctx, func(mark) mark { return newMark() }); err != nil {
 		return err

@@ -65,7 +65,7 @@ func IsKnownFromPut(use verdict.AliasUse) bool {
 // A use of bytes that the base copied is always new. Any other use is old if the base has one whose bytes were borrowed
 // and released in the same way and at the same lines. The lines that use the bytes may differ, because only the first
 // use of borrowed bytes is recorded, and in concurrent code chance decides which use comes first. But if the use has a
-// changed line in one of its call stacks, those lines must match too.
+// changed line in one of its call stacks, the lines that use the bytes must match too.
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""

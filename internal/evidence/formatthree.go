@@ -41,7 +41,7 @@ func seriesIn(r verdict.Record, wanted func(format.Format) bool) func(verdict.Se
 }
 
 // AsFormatThree returns r with the figures that format 3 would have given for the series for which isSelected is true.
-// A newer trace stores those figures in Run.Format3. changed reports whether any of them differ.
+// A newer trace stores those figures in Run.Format3 if they differ from its own. changed reports whether any differ.
 func AsFormatThree(r verdict.Record, isSelected func(verdict.Series) bool) (_ verdict.Record, changed bool) {
 	type key struct {
 		verdict.Series

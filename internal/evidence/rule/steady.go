@@ -84,7 +84,9 @@ func AccumulatesMessages(total Amount, messages, size float64) bool {
 // distinguishes the allocations that every message makes from those that depend on scheduling and garbage collection,
 // such as those of an empty pool. Call stacks cannot distinguish them, because many pools have no function New.
 func IsWholeRate(rate float64) bool {
-	const inFlightTolerance = 0.045 // allows for messages in flight; below the 0.05 that repeated runs may differ by
+	// inFlightTolerance, in allocations per message, allows for messages in flight. It is less than ranges.slack, the
+	// difference between repeated runs that is ignored.
+	const inFlightTolerance = 0.045
 	return rate > halfEvent && isWhole(rate, inFlightTolerance)
 }
 
