@@ -14,33 +14,33 @@ import (
 // peer and encode an RPC that peerio discards. That work is a quarter of the cost of a small message.
 // forward must be called from topic.route, the message filter that gossipsub runs in its event loop.
 func (r *Relay) forward(m *pubsub.Message) {
-	r.router.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &fanOut{relay: r}})
+	r.router.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &linkSender{relay: r}})
 	m.Local = true // gossipsub must not send it again
 }
 
-// A fanOut is the publish strategy that forward gives to gossipsub. gossipsub calls AddRPC for each recipient of the
-// message, and the fanOut queues the RPC on that peer's link, unless RoutingTrees sends only an IHAVE instead. The
+// A linkSender is the publish strategy that forward gives to gossipsub. gossipsub calls AddRPC for each recipient of
+// the message, and AddRPC queues the RPC on that peer's link, unless RoutingTrees sends only an IHAVE instead. The
 // method All returns the RPCs for the peers that have no link yet, which gossipsub then sends itself.
-type fanOut struct {
+type linkSender struct {
 	relay    *Relay
 	unlinked map[peer.ID]*pubsub.RPC
 }
 
-func (o *fanOut) AddRPC(to peer.ID, id string, rpc *pubsub.RPC) {
-	if o.send(to, id, &rpc.RPC) {
+func (s *linkSender) AddRPC(to peer.ID, id string, rpc *pubsub.RPC) {
+	if s.send(to, id, &rpc.RPC) {
 		return
 	}
-	if o.unlinked == nil {
-		o.unlinked = make(map[peer.ID]*pubsub.RPC)
+	if s.unlinked == nil {
+		s.unlinked = make(map[peer.ID]*pubsub.RPC)
 	}
-	o.unlinked[to] = rpc
+	s.unlinked[to] = rpc
 }
 
-func (o *fanOut) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
-	if routing := o.relay.treeRouting; routing != nil {
+func (s *linkSender) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
+	if routing := s.relay.treeRouting; routing != nil {
 		return routing.send(to, id, rpc)
 	}
-	return o.relay.streams.Send(to, rpc)
+	return s.relay.streams.Send(to, rpc)
 }
 
-func (o *fanOut) All() iter.Seq2[peer.ID, *pubsub.RPC] { return maps.All(o.unlinked) }
+func (s *linkSender) All() iter.Seq2[peer.ID, *pubsub.RPC] { return maps.All(s.unlinked) }

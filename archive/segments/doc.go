@@ -12,8 +12,9 @@
 // Append to one segment at a time, even if several processes share the folder: package sqlite ensures that with the
 // database's write lock. An append is on the disk after [Dir.Sync] of its segment. If the caller commits a payload's
 // database row before that Sync, it must verify the payload after a crash, or after an error that wraps [ErrUnsynced].
-// To do so, call [Dir.Uncache] and then [Dir.Read]. The caller also decides when a segment is full, and when it
-// is removed.
+// To do so, call [Dir.Uncache] and then [Dir.Read]: the operating system's page cache may hold data that the disk does
+// not, and on Linux Uncache drops the segment's clean pages from it. The caller also decides when a segment is full,
+// and when it is removed.
 //
 // # Limits
 //

@@ -25,24 +25,26 @@ func SteadyCount(kind event.Kind, total Amount, messages, size float64) float64 
 
 // A MessageSize is the size of the messages of a traced run.
 type MessageSize struct {
-	Bytes   float64
-	From    string  // the source of Bytes, as in Work.SizeFrom
-	Largest float64 // the largest size per message among the events; at least Bytes
+	Bytes float64 // the size of one message, inferred or declared
+	From  string  // the source of Bytes, as in Work.SizeFrom
+	// Largest is the largest size per message among the events, and at least Bytes. If a payload of 1,000 bytes is
+	// hashed and its encoding has 2,900, Bytes is 1,000 and Largest is 2,900.
+	Largest float64
 }
 
-// InferSize infers the size of a message from a run's events. bytes maps each kind to the size of its largest
-// events. For an event that handles a batch, bytes has the size per message.
+// InferSize infers the size of a message from a run's events. sizeByKind maps each kind to the size of its largest
+// events, in bytes. For an event that handles a batch, sizeByKind has the size per message.
 //
 // The inferred size should stay the same when the code changes. So it is taken from copies only if they are far larger
 // than all other events. If the two largest kinds are of similar size, such as an encoding and a hash of its payload,
 // the smaller one gives the size.
-func InferSize(bytes map[event.Kind]float64) MessageSize {
+func InferSize(sizeByKind map[event.Kind]float64) MessageSize {
 	const (
 		minCopyFactor     = 4
 		maxEncodingFactor = 3 // the factor by which an encoding may exceed its payload
 	)
 	sizes := []float64{0, 0}
-	for kind, size := range bytes {
+	for kind, size := range sizeByKind {
 		if kind != event.Copy {
 			sizes = append(sizes, size)
 		}
@@ -50,7 +52,7 @@ func InferSize(bytes map[event.Kind]float64) MessageSize {
 	slices.Sort(sizes)
 	largest := sizes[len(sizes)-1]
 	secondLargest := sizes[len(sizes)-2]
-	copied := bytes[event.Copy]
+	copied := sizeByKind[event.Copy]
 	switch {
 	case copied > minCopyFactor*largest:
 		return MessageSize{Bytes: copied, From: SizeFromCopies, Largest: copied}
@@ -82,12 +84,13 @@ func AccumulatesMessages(total Amount, messages, size float64) bool {
 
 // IsWholeRate reports whether rate, a source line's allocations per message, is close to a positive whole number. That
 // distinguishes the allocations that every message makes from those that depend on scheduling and garbage collection,
-// such as those of an empty pool. Call stacks cannot distinguish them, because many pools have no function New.
+// such as those of an empty pool. A call stack shows a pool's allocation if sync.Pool calls its function New. But many
+// pools have no New: their caller allocates, and that call stack looks like any other.
 func IsWholeRate(rate float64) bool {
-	// inFlightTolerance, in allocations per message, allows for messages in flight. It is less than ranges.slack, the
-	// difference between repeated runs that is ignored.
+	// inFlightTolerance, in allocations per message, allows for messages in flight. It is less than the difference in a
+	// count that is ignored when repeated runs are compared (ranges.slack).
 	const inFlightTolerance = 0.045
-	return rate > halfEvent && isWhole(rate, inFlightTolerance)
+	return rate > halfEvent && isWhole(rate, inFlightTolerance) // halfEvent, 0.5, excludes rates close to 0
 }
 
 // SteadyRate returns the part of rate, a source line's allocations per message, that every run would have. A whole rate
@@ -110,13 +113,15 @@ func SteadyRate(rate float64, reused bool) float64 {
 	return min(rate, 1, max(0, ramp))
 }
 
-// SteadyGrowth returns the steady count, over a whole run, of a call stack that allocates to grow a slice, a buffer or
-// a map. total.Steady is the stack's part of the steady count that [SteadyRate] gives its source line. pooled says that
-// the stack allocates for a pool.
+// SteadyGrowth returns the steady count (the count without the effects of sizes and scheduling), over a whole run, of a
+// call stack that allocates to grow a slice, a buffer or a map. total.Steady is a first estimate of the result: the
+// stack's part of the allocations that [SteadyRate] counts for its source line. pooled says that the stack allocates
+// for a pool.
 //
 // How often a container grows depends on sizes, so the result is capped. The cap is normally one allocation per
-// message. It is two if the stack is not pooled and allocates several times per message. Such a container is taken to
-// be new for each message, because a long-lived one grows that often only if it is from a pool.
+// message. It is two if the stack is not pooled and allocates several times per message: two stands for "several",
+// whether the container grows in three steps or in nine. Such a container is taken to be new for each message, because
+// a long-lived one grows that often only if it is from a pool.
 func SteadyGrowth(total Amount, messages float64, pooled bool) float64 {
 	const minStepsPerMessage = 1.5
 	if !pooled && total.Count >= minStepsPerMessage*messages {
