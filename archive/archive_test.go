@@ -74,12 +74,12 @@ func requireReports(t *testing.T, reports <-chan report, want ...report) {
 	t.Helper()
 	for _, w := range want {
 		if got := <-reports; got.n != w.n || !errors.Is(got.err, w.err) {
-			t.Fatalf("told %v, want %v", got, w)
+			t.Fatalf("the archive reported message %d with error %v, want message %d with error %v", got.n, got.err, w.n, w.err)
 		}
 	}
 	select {
 	case got := <-reports:
-		t.Fatalf("told %v, want nothing more", got)
+		t.Fatalf("the archive also reported message %d with error %v", got.n, got.err)
 	default:
 	}
 }
