@@ -19,7 +19,7 @@ type mutant struct {
 	want           string // prefix of the finding; "" for an edit that only supports another mutant
 }
 
-const getDataLine = "	data := m.GetData() "
+const getDataLine = "	data := m.GetData()\n"
 
 var mutants = []mutant{
 	{
