@@ -4,7 +4,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -16,15 +18,20 @@ func withLink(r verdict.Record, link string) verdict.Record {
 	return r
 }
 
+func writeBudget(t *testing.T, text string) (name string) {
+	t.Helper()
+	name = filepath.Join(t.TempDir(), "budget.yaml")
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
 // A simulated link takes time and allocates, which must not count as a change of the code.
 func TestCostsAreNotComparedAcrossLinks(t *testing.T) {
 	costlier := frozenRun(t, 2)
 	raiseSample(&costlier, macroZerocopy, verdict.Allocated, 65e3)
-	budget := filepath.Join(t.TempDir(), "budget.yaml")
-	const limit = "limits: [{scenario: macro, path: zerocopy, metric: allocated bytes/msg, change: 10%}]"
-	if err := os.WriteFile(budget, []byte(limit), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	budget := writeBudget(t, "limits: [{scenario: macro, path: zerocopy, metric: allocated bytes/msg, change: 10%}]")
 	direct := writeWithAllocs(t, frozenRun(t, 1))
 	sameLink := writeWithAllocs(t, withLink(frozenRun(t, 1), "20ms"))
 	otherLink := writeWithAllocs(t, withLink(frozenRun(t, 1), "1ms"))
@@ -39,20 +46,62 @@ func TestCostsAreNotComparedAcrossLinks(t *testing.T) {
 	}
 }
 
-// Micro has no link, so its result always differs in that setting from a linked result of macro.
-func TestResultsWithAndWithoutALinkFormOneLock(t *testing.T) {
+// writeScenario writes one scenario of frozenRun as a result with the given link, in which zerocopy allocates
+// addedBytes more per message. It returns the name of the file.
+func writeScenario(t *testing.T, scenario, link string, addedBytes float64) string {
+	t.Helper()
 	whole := frozenRun(t, 1)
-	resultOf := func(scenario string) verdict.Record {
-		return whole.Only(func(s verdict.Series, _ int) bool { return s.Scenario == scenario })
-	}
-	micro, macro := resultOf("micro"), withLink(resultOf("macro"), "20ms")
-	macro.MeasuredAt = micro.MeasuredAt.Add(1) // otherwise both would count as the same runs
-	microFile, macroFile := writeOutputs(t, micro)[0], writeOutputs(t, macro)[0]
-	for _, series := range []string{"micro zerocopy node", "macro zerocopy B"} {
-		expectVerdict(t, verdict.ExitOK, series, "lock", microFile, macroFile)
-		expectVerdict(t, verdict.ExitOK, series, "lock", macroFile, microFile)
-	}
+	r := whole.Only(func(s verdict.Series, _ int) bool { return s.Scenario == scenario })
+	r.MeasuredAt = time.Now() // results with the same time would count as the same runs
+	raiseSample(&r, verdict.Series{Scenario: scenario, Path: "zerocopy"}, verdict.Allocated, addedBytes)
+	return writeOutputs(t, withLink(r, link))[0]
+}
 
-	macro.Settings["window"] = "1"
-	expectVerdict(t, exitUsage, "has window", "lock", microFile, writeOutputs(t, macro)[0])
+// Micro has no link, so its result differs in that setting from a linked result of macro.
+func TestResultsWithDifferentLinksFormOneLock(t *testing.T) {
+	micro, linked := writeScenario(t, "micro", "", 0), writeScenario(t, "macro", "20ms", 0)
+	for _, series := range []string{"micro zerocopy node", "macro zerocopy B"} {
+		expectVerdict(t, verdict.ExitOK, series, "lock", micro, linked)
+		expectVerdict(t, verdict.ExitOK, series, "lock", linked, micro)
+	}
+	expectVerdict(t, verdict.ExitOK, "macro zerocopy B", "lock", linked, writeScenario(t, "macro", "1ms", 0))
+}
+
+// The link of one file must not apply to the series of another, in whatever order the files are given.
+func TestEachSeriesKeepsItsLink(t *testing.T) {
+	micro, costlierMicro := writeScenario(t, "micro", "", 0), writeScenario(t, "micro", "", 65e3)
+	linked, direct := writeScenario(t, "macro", "20ms", 65e3), writeScenario(t, "macro", "", 0)
+	onMicro := writeBudget(t, "limits: [{scenario: micro, metric: allocated bytes/msg, change: 20%}]")
+	const microRose = "rose in micro zerocopy"
+
+	for _, before := range [][]string{{micro, linked}, {linked, micro}} {
+		diff := []string{"diff", "--strict-allocs", before[0], "--before", before[1]}
+		expectVerdict(t, verdict.ExitOK, "SAME", append(diff, micro, "--after", linked)...)
+		expectVerdict(t, verdict.ExitFailed, microRose, append(diff, costlierMicro, "--after", linked)...)
+		expectVerdict(t, verdict.ExitFailed, microRose, append(diff, direct, "--after", costlierMicro)...)
+		expectVerdict(t, verdict.ExitUnexamined, "link differs: macro", append(diff, micro, "--after", direct)...)
+
+		gate := []string{"gate", "--budget", onMicro, "--base", strings.Join(before, ",")}
+		expectVerdict(t, verdict.ExitOK, "pass", append(gate, linked, micro)...)
+		expectVerdict(t, verdict.ExitFailed, "micro zerocopy: allocated", append(gate, linked, costlierMicro)...)
+
+		// The built-in memory budget is only for series without a link.
+		expectVerdict(t, verdict.ExitOK, "pass", "gate", before[0], before[1])
+	}
+	expectVerdict(t, verdict.ExitFailed, "micro zerocopy: allocated", "gate", linked, costlierMicro)
+}
+
+func TestGeneratedBudgetIsForItsLink(t *testing.T) {
+	micro, linked := writeScenario(t, "micro", "", 0), writeScenario(t, "macro", "20ms", 0)
+	budgetOf := func(files ...string) string {
+		var text strings.Builder
+		if code := run(t.Context(), append([]string{"gate", "init"}, files...), &text, os.Stderr); code != verdict.ExitOK {
+			t.Fatalf("gate init: exit code %d", code)
+		}
+		return writeBudget(t, text.String())
+	}
+	ofLinked := budgetOf(linked)
+	expectVerdict(t, verdict.ExitOK, "pass", "gate", "--budget", ofLinked, micro, linked)
+	expectVerdict(t, verdict.ExitUnexamined, "link = 20ms", "gate", "--budget", ofLinked, writeScenario(t, "macro", "", 0))
+	expectVerdict(t, verdict.ExitOK, "pass", "gate", "--budget", budgetOf(linked, micro), micro, linked)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/link"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -15,6 +16,12 @@ func SettingDiffers(a, b *verdict.Record, name string) bool {
 	isCSV := func(r *verdict.Record) bool { return len(r.Runs) > 0 && FormatOf(r.Runs[0]) == format.CSV }
 	bothHaveSetting := a.Settings[name] != "" && b.Settings[name] != ""
 	return a.Settings[name] != b.Settings[name] && (bothHaveSetting || !isCSV(a) || !isCSV(b))
+}
+
+// LinkDiffers reports whether a and b have measured series over different simulated links. A record that names no link
+// counts as measured without one.
+func LinkDiffers(a, b *verdict.Record, series verdict.Series) bool {
+	return link.Of(a.Settings, series.Name()) != link.Of(b.Settings, series.Name())
 }
 
 // TraceChanges compares the settings of two traces. It returns a description of each difference that may make the
