@@ -46,6 +46,15 @@ func TestCostsAreNotComparedAcrossLinks(t *testing.T) {
 	}
 }
 
+// sites.csv has neither allocations nor a link. What it lacks is the allocations, so not even an optional limit passes.
+func TestBaseWithoutAllocationsHasNoOtherLink(t *testing.T) {
+	sites := writeOutputs(t, withLink(frozenRun(t, 1), "20ms"))[2]
+	linked := writeOutputs(t, withLink(frozenRun(t, 2), "20ms"))[0]
+	budget := writeBudget(t, "limits: [{metric: allocations/msg, change: 30%, optional: true}, {metric: decodes/msg, change: 0%}]")
+	expectVerdict(t, verdict.ExitUnusable, "allocations/msg is missing", "gate", "--budget", budget, "--base", sites, linked)
+	expectVerdict(t, verdict.ExitUnexamined, "a side has none", "diff", "--strict-allocs", sites, linked)
+}
+
 // writeScenario writes one scenario of frozenRun as a result with the given link, in which zerocopy allocates
 // addedBytes more per message. It returns the name of the file.
 func writeScenario(t *testing.T, scenario, link string, addedBytes float64) string {
