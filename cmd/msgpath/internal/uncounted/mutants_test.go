@@ -50,6 +50,15 @@ var mutants = []mutant{
 		want: "hash not counted: GossipID in gossipID (called from ",
 	},
 	{
+		file: "relay/validate.go", old: "t.recent.add(m.ID, ", new: "t.recent.add(NetworkWaku.GossipID(t.name, m.GetData()), ",
+		want: "hash not counted: Network.GossipID in (*topic).validate",
+	},
+	{
+		// This stands in for the one caller of Network.GossipID, which is in a package that the test does not load.
+		file: "relay/gossip.go", old: "func sha256ID(",
+		new: "//msgpath:uncounted outside a node\nfunc idForBench() string { return NetworkWaku.GossipID(\"\", nil) }\n\nfunc sha256ID(",
+	},
+	{
 		file: "message/seal.go", old: "counters.Encode(counts, site, len(data))", new: "_ = data",
 		want: "encode not counted: proto.MarshalOptions.Marshal in Seal (called from ",
 	},
