@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/hostoption"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
@@ -47,9 +48,9 @@ func run(t *testing.T, o Options) *running {
 // runNode runs n until the test ends. Run must then return nil, unless the test has taken its result with wait.
 func runNode(t *testing.T, n *Node) *running {
 	t.Helper()
-	n.transport = p2ptest.Transport(t)
+	ctx := hostoption.With(context.Background(), p2ptest.Transport(t))
 	r := &running{Node: n, ended: make(chan error, 1)}
-	go func() { r.ended <- n.Run(context.Background()); close(r.ended) }()
+	go func() { r.ended <- n.Run(ctx); close(r.ended) }()
 	t.Cleanup(func() { r.stop(t) })
 	select {
 	case <-n.Ready():
