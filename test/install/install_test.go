@@ -16,6 +16,7 @@ func TestInstall(t *testing.T) {
 	t.Run("fresh clone", func(t *testing.T) { testFreshClone(t, user) }) // first, while the module cache lacks counters
 	t.Run("go install", func(t *testing.T) { testGoInstall(t, user) })
 	t.Run("refactor", func(t *testing.T) { testRefactor(t, user) })
+	t.Run("rise on a route", func(t *testing.T) { testRiseOnARoute(t, user) })
 	t.Run("go get", func(t *testing.T) { testGoGet(t, user) })
 	t.Run("workflow", func(t *testing.T) { testWorkflow(t, user) })
 	t.Run("archive", func(t *testing.T) { testArchive(t, user) })

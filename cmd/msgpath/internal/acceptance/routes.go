@@ -1,0 +1,35 @@
+package acceptance
+
+import (
+	"context"
+	"io"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// routesPackage has the test that compares the work on other routes, such as light push, with routes.lock.
+const routesPackage = "./cmd/relaynode/internal/routes"
+
+// That test reports its comparison with testing.T.Attr, under one of these keys. The value is a verdict of msgpath diff
+// with its sentence.
+const (
+	routesPassedKey = "comparison-passed"
+	routesFailedKey = "comparison-failed"
+)
+
+// checkRoutes runs the test of routesPackage. It passes only if that test has compared the routes with their lock.
+func (c checkout) checkRoutes(ctx context.Context, progress io.Writer) result {
+	log := &testLog{buildFlags: []string{"-tags=msgpathcounters"}}
+	outcome := c.runTests(ctx, progress, log, []string{routesPackage})
+	switch {
+	case log.attribute(routesFailedKey) != "":
+		return lockFailure(log.attribute(routesFailedKey))
+	case outcome.outcome == verdict.CriterionNotRun:
+		return notRun("the routes of routes.lock did not run: %s", outcome.evidence)
+	case outcome.outcome == verdict.CriterionFail:
+		return keepOutput(ctx, progress, log, outcome)
+	case log.attribute(routesPassedKey) == "":
+		return fail("%s: no test has compared the routes with routes.lock: look for a skipped test", routesPackage)
+	}
+	return pass("against routes.lock, %s", log.attribute(routesPassedKey))
+}
