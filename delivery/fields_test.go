@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"bytes"
 	"context"
 	"reflect"
 	"testing"
@@ -38,13 +39,31 @@ func TestOutgoingCarriesEveryField(t *testing.T) {
 	}
 }
 
+// A wrapper of the Publisher that PublishWith returns may still need the encoded message.
+func TestOutgoingPayloadMayBeChanged(t *testing.T) {
+	data, err := proto.Marshal(&pb.WakuMessage{Payload: []byte("tea"), ContentTopic: "order"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(decodeOutgoing(t, data).Payload)
+	if !bytes.Contains(data, []byte("tea")) {
+		t.Errorf("the encoded message has changed to %q", data)
+	}
+}
+
 // outgoingOf returns the Outgoing that PublishWith passes to the application for m, with its ID cleared.
-func outgoingOf(t *testing.T, m *pb.WakuMessage) (got Outgoing) {
+func outgoingOf(t *testing.T, m *pb.WakuMessage) Outgoing {
 	t.Helper()
 	data, err := proto.Marshal(m)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return decodeOutgoing(t, data)
+}
+
+// decodeOutgoing is like outgoingOf, but takes an encoded message.
+func decodeOutgoing(t *testing.T, data []byte) (got Outgoing) {
+	t.Helper()
 	publish := PublishWith(func(_ context.Context, o Outgoing) error {
 		got = o
 		return nil

@@ -29,15 +29,10 @@ func (l lateInsert) Accept(ctx context.Context, queue int64, take func() []deliv
 }
 
 func TestBufferReusedAfterCancelledAccept(t *testing.T) {
-	db, err := sqlite.Open(filepath.Join(t.TempDir(), "app.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
 	request, hangUp := context.WithCancel(t.Context())
 	defer hangUp()
 	reused := make(chan struct{})
-	late := lateInsert{sqlite.New(db), func() {
+	late := lateInsert{sqlite.New(openDatabase(t)), func() {
 		hangUp()
 		<-reused
 	}}
@@ -45,21 +40,76 @@ func TestBufferReusedAfterCancelledAccept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handled := make(chan string, 2)
-	d.Handle("orders", func(_ context.Context, _ *sql.Tx, m delivery.Message) error {
-		handled <- string(m.Payload)
-		return nil
-	})
-	buffer, err := proto.Marshal(&pb.WakuMessage{Payload: []byte("tea"), ContentTopic: "order"})
-	if err := errors.Join(err, d.Migrate(t.Context())); err != nil {
-		t.Fatal(err)
-	}
+	handled := handleOrders(t, d)
+	buffer := orderOfTea(t)
 	if _, err := d.AcceptBytes(request, "orders", buffer); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want the context's error", err)
 	}
 	copy(buffer[2:], "rum")
 	close(reused)
+	expectTea(t, d, handled)
+}
 
+// Options.Key and Options.Tenant may decrypt a payload in place, for example.
+func TestPayloadChangedBeforeItIsStored(t *testing.T) {
+	overwrite := func(m delivery.Message) string {
+		copy(m.Payload, "rum")
+		return "name"
+	}
+	for name, o := range map[string]delivery.Options{
+		"Key":    {Consumer: "shop", Key: overwrite},
+		"Tenant": {Consumer: "shop", Tenant: overwrite},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, err := delivery.New(sqlite.New(openDatabase(t)), o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			handled := handleOrders(t, d)
+			if _, err := d.AcceptBytes(t.Context(), "orders", orderOfTea(t)); err != nil {
+				t.Fatal(err)
+			}
+			expectTea(t, d, handled)
+		})
+	}
+}
+
+func openDatabase(t *testing.T) *sql.DB {
+	t.Helper()
+	db, err := sqlite.Open(filepath.Join(t.TempDir(), "app.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func orderOfTea(t *testing.T) []byte {
+	t.Helper()
+	data, err := proto.Marshal(&pb.WakuMessage{Payload: []byte("tea"), ContentTopic: "order"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+// handleOrders migrates d, and gives it a handler that sends each payload to the returned channel.
+func handleOrders(t *testing.T, d *delivery.Delivery[*sql.Tx]) <-chan string {
+	t.Helper()
+	handled := make(chan string, 2)
+	d.Handle("orders", func(_ context.Context, _ *sql.Tx, m delivery.Message) error {
+		handled <- string(m.Payload)
+		return nil
+	})
+	if err := d.Migrate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return handled
+}
+
+// expectTea runs d, and checks that its handler gets the payload of orderOfTea.
+func expectTea(t *testing.T, d *delivery.Delivery[*sql.Tx], handled <-chan string) {
+	t.Helper()
 	var running sync.WaitGroup
 	running.Go(func() { _ = d.Run(t.Context(), nil) })
 	t.Cleanup(running.Wait)
