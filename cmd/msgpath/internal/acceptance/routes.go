@@ -3,6 +3,7 @@ package acceptance
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -10,7 +11,7 @@ import (
 // routesPackage has the test that compares the work on other routes, such as light push, with routes.lock.
 const routesPackage = "./cmd/relaynode/internal/routes"
 
-// That test reports its comparison with testing.T.Attr, under one of these keys. The value is a verdict of msgpath diff
+// That test reports its comparison with testing.T.Attr, under one of these keys. Each value is a verdict of msgpath diff
 // with its sentence.
 const (
 	routesPassedKey = "comparison-passed"
@@ -21,15 +22,16 @@ const (
 func (c checkout) checkRoutes(ctx context.Context, progress io.Writer) result {
 	log := &testLog{buildFlags: []string{"-tags=msgpathcounters"}}
 	outcome := c.runTests(ctx, progress, log, []string{routesPackage})
+	passed, failed := log.attributes(routesPassedKey), log.attributes(routesFailedKey)
 	switch {
-	case log.attribute(routesFailedKey) != "":
-		return lockFailure(log.attribute(routesFailedKey))
+	case len(failed) > 0:
+		return lockFailure(failed...)
 	case outcome.outcome == verdict.CriterionNotRun:
 		return notRun("the routes of routes.lock did not run: %s", outcome.evidence)
 	case outcome.outcome == verdict.CriterionFail:
 		return keepOutput(ctx, progress, log, outcome)
-	case log.attribute(routesPassedKey) == "":
+	case len(passed) == 0:
 		return fail("%s: no test has compared the routes with routes.lock: look for a skipped test", routesPackage)
 	}
-	return pass("against routes.lock, %s", log.attribute(routesPassedKey))
+	return pass("against routes.lock, %s", strings.Join(passed, statementSeparator))
 }

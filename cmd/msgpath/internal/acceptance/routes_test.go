@@ -15,6 +15,10 @@ func TestCheckRoutes(t *testing.T) {
 	for _, tt := range []struct{ name, body, outcome, evidence string }{
 		{"a saving", `t.Attr("comparison-passed", "BETTER: less")`, verdict.CriterionPass, "against routes.lock, BETTER: less"},
 		{"a rise", `t.Attr("comparison-failed", "` + longRise + `"); t.Fail()`, verdict.CriterionFail, longRise + lockAdvice},
+		{
+			"two rises", `t.Attr("comparison-failed", "WORSE: a"); t.Attr("comparison-failed", "WORSE: b"); t.Fail()`,
+			verdict.CriterionFail, "WORSE: a; also WORSE: b",
+		},
 		{"a skip", `t.Skip()`, verdict.CriterionFail, "no test has compared the routes"},
 		{
 			"a lost message", `t.Fatal("lost")`, verdict.CriterionFail,
