@@ -16,7 +16,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-const howToGetResult = "name an existing result, or measure one: msgpath bench all writes out/bench.json"
+const howToGetResult = "name an existing result, such as a trace or the saved output of go test -bench; " +
+	"for msgpath's own relay, msgpath bench all writes out/bench.json"
 
 // adviseIfMissing appends advice to err if err says that a file does not exist.
 func adviseIfMissing(err error, advice string) error {

@@ -16,7 +16,7 @@ import (
 
 // FormatOneHint is the note for a comparison with a trace of format 1, or with a file written from one.
 const FormatOneHint = "the baseline comes from a trace of format 1, so only what that counted is compared: own code's events of 1 kB or more, " +
-	"and no copies but bytes.Clone. Regenerate it from a new trace with msgpath lock or msgpath gate init"
+	"and no copies but bytes.Clone. Regenerate it from a new trace with msgpath lock TRACE -o FILE or msgpath gate init TRACE > FILE"
 
 // AlignFormats converts a trace of format 2 or later to format 1 if the other record is a trace of format 1 or a lock
 // written from one. aligned reports whether it converted one.

@@ -117,7 +117,7 @@ func parseSettings(text []byte) (s Settings, err error) {
 	}
 	for i, a := range s.Accept {
 		if a.Finding == "" {
-			return s, fmt.Errorf("accept: entry %d has no finding: copy its id from msgpath trace report", i+1)
+			return s, fmt.Errorf("accept: entry %d has no finding: copy the id that was printed with the finding", i+1)
 		}
 	}
 	if err := s.config().Validate(); err != nil {
