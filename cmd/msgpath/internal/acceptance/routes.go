@@ -11,8 +11,8 @@ import (
 // routesPackage has the test that compares the work on other routes, such as light push, with routes.lock.
 const routesPackage = "./cmd/relaynode/internal/routes"
 
-// That test reports its comparison with testing.T.Attr, under one of these keys. Each value is a verdict of msgpath diff
-// with its sentence.
+// The test of routesPackage reports its comparison with testing.T.Attr, under one of these keys. Each value is a
+// verdict of msgpath diff with its sentence.
 const (
 	routesPassedKey = "comparison-passed"
 	routesFailedKey = "comparison-failed"
