@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -21,17 +22,29 @@ const (
 // checkRoutes runs the test of routesPackage. It passes only if that test has compared the routes with their lock.
 func (c checkout) checkRoutes(ctx context.Context, progress io.Writer) result {
 	log := &testLog{buildFlags: []string{"-tags=msgpathcounters"}}
-	outcome := c.runTests(ctx, progress, log, []string{routesPackage})
+	tests := c.runTests(ctx, progress, log, []string{routesPackage})
 	passed, failed := log.attributes(routesPassedKey), log.attributes(routesFailedKey)
 	switch {
 	case len(failed) > 0:
 		return lockFailure(failed...)
-	case outcome.outcome == verdict.CriterionNotRun:
-		return notRun("the routes of routes.lock did not run: %s", outcome.evidence)
-	case outcome.outcome == verdict.CriterionFail:
-		return keepOutput(ctx, progress, log, outcome)
+	case tests.outcome == verdict.CriterionNotRun:
+		return notRun("the routes of routes.lock did not run: %s", tests.evidence)
+	case tests.outcome == verdict.CriterionFail:
+		return keepOutput(ctx, progress, log, tests)
 	case len(passed) == 0:
 		return fail("%s: no test has compared the routes with routes.lock: look for a skipped test", routesPackage)
 	}
-	return pass("against routes.lock, %s", strings.Join(passed, statementSeparator))
+	return pass("%s%s", routesEvidencePrefix, strings.Join(passed, statementSeparator))
+}
+
+// routesEvidencePrefix precedes the statements of the routes in the evidence of a criterion that has passed.
+const routesEvidencePrefix = "against routes.lock, "
+
+// RouteSavings returns the statements of c that report less work than routes.lock records, or nil if there are none.
+func RouteSavings(c verdict.Criterion) []string {
+	_, list, _ := strings.Cut(c.Evidence, routesEvidencePrefix)
+	if !strings.HasPrefix(list, outcome.VerdictBetter) {
+		return nil
+	}
+	return strings.Split(list, statementSeparator)
 }

@@ -58,29 +58,36 @@ func TestUntimedRunsCoverEverySeriesOfTheLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	timed := untimed.Only(func(s verdict.Series, _ int) bool { return s == microBaseline })
-	expect(t, judgeUntimedRuns(&untimed, &timed, &lock), verdict.CriterionPass, "no count exceeds")
+	expect(t, judgeUntimedRuns(&untimed, &timed, lock), verdict.CriterionPass, "no count exceeds")
 
 	for _, series := range lock.Series() {
 		t.Run(series.Name(), func(t *testing.T) {
 			rise := withScaledCounts(untimed, series, double)
-			expect(t, judgeUntimedRuns(rise, &timed, &lock), verdict.CriterionFail, series.Path)
+			expect(t, judgeUntimedRuns(rise, &timed, lock), verdict.CriterionFail, series.Path)
 
 			saving := withScaledCounts(untimed, series, halve)
-			expect(t, judgeUntimedRuns(saving, &timed, &lock), verdict.CriterionPass, "no count exceeds")
+			expect(t, judgeUntimedRuns(saving, &timed, lock), verdict.CriterionPass, "no count exceeds")
 
 			without := untimed.Only(func(s verdict.Series, _ int) bool { return s != series })
-			expect(t, judgeUntimedRuns(&without, &timed, &lock), verdict.CriterionFail, series.Path)
+			expect(t, judgeUntimedRuns(&without, &timed, lock), verdict.CriterionFail, series.Path)
 		})
 	}
 
 	t.Run("a rise that the timed runs have too", func(t *testing.T) {
 		untimedRise := withScaledCounts(untimed, microBaseline, double)
 		timedRise := withScaledCounts(timed, microBaseline, double)
-		expect(t, judgeUntimedRuns(untimedRise, timedRise, &lock), verdict.CriterionNotRun, "have failed already")
+		expect(t, judgeUntimedRuns(untimedRise, timedRise, lock), verdict.CriterionNotRun, "have failed already")
+	})
+	t.Run("a rise beside a removed call site", func(t *testing.T) {
+		earlier := lock
+		earlier.Sites = append(slices.Clone(lock.Sites), "relay.removed")
+		expect(t, judgeUntimedRuns(&untimed, &timed, earlier), verdict.CriterionPass, "no count exceeds")
+		rise := withScaledCounts(untimed, macroBaseline, double)
+		expect(t, judgeUntimedRuns(rise, &timed, earlier), verdict.CriterionFail, " more")
 	})
 	t.Run("no counts", func(t *testing.T) {
 		uncounted := untimed
 		uncounted.Facts = nil
-		expect(t, judgeUntimedRuns(&uncounted, &timed, &lock), verdict.CriterionNotRun, "cannot be compared")
+		expect(t, judgeUntimedRuns(&uncounted, &timed, lock), verdict.CriterionNotRun, "cannot be compared")
 	})
 }
