@@ -19,6 +19,12 @@ const (
 	routesFailedKey = "comparison-failed"
 )
 
+// sharedWriteKey is the key under which a route reports the error of relay.Relay.SharingError.
+const sharedWriteKey = "shared-write"
+
+// routesTest has a subtest for each route and payload size, such as outbox/100B. It stops at the first that fails.
+const routesTest = "TestRoutes"
+
 // checkRoutes runs the test of routesPackage. It passes only if that test has compared the routes with their lock.
 func (c checkout) checkRoutes(ctx context.Context, progress io.Writer) result {
 	log := &testLog{buildFlags: []string{"-tags=msgpathcounters"}}
@@ -30,11 +36,26 @@ func (c checkout) checkRoutes(ctx context.Context, progress io.Writer) result {
 	case tests.outcome == verdict.CriterionNotRun:
 		return notRun("the routes of routes.lock did not run: %s", tests.evidence)
 	case tests.outcome == verdict.CriterionFail:
-		return keepOutput(ctx, progress, log, tests)
+		return keepOutput(ctx, progress, log, nameFailedRoute(log, tests))
 	case len(passed) == 0:
 		return fail("%s: no test has compared the routes with routes.lock: look for a skipped test", routesPackage)
 	}
 	return pass("%s%s", routesEvidencePrefix, strings.Join(passed, statementSeparator))
+}
+
+// nameFailedRoute adds the name of the failed route in log to failure, if there is such a route. If that route has
+// found a write to a shared message, the write replaces the evidence of failure. The test's first message may be only a
+// symptom then, and the writer is known, so the advice on data races would mislead.
+func nameFailedRoute(log *testLog, failure result) result {
+	route := log.unpassedSubtest(routesTest)
+	if route == "" {
+		return failure
+	}
+	cause := failure.evidence
+	if writes := log.attributes(sharedWriteKey); len(writes) > 0 {
+		cause = writes[0]
+	}
+	return fail("the route %s failed: %s", route, cause)
 }
 
 // routesEvidencePrefix precedes the statements of the routes in the evidence of a criterion that has passed.
