@@ -241,6 +241,8 @@ func TestOtherClusterIsDropped(t *testing.T) {
 			t.Errorf("%s: %+v, want two foreign peers", name, s.Stats())
 		}
 
+		// Until the asker has noticed the drop, Connect would keep the closed connection.
+		waitUntil(t, name+": the asker notices the drop", func() bool { return !connected(asker, own) })
 		p2ptest.Connect(t, asker, own)
 		if _, err := ask(t, asker, own, frame([]byte{cluster, 3})); err != nil || s.Foreign(asker.ID()) {
 			t.Errorf("%s: a peer that has changed its cluster is not taken back: %v", name, err)
