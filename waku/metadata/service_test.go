@@ -104,20 +104,6 @@ func expectRequest(t *testing.T, requests <-chan []byte, want ...byte) {
 	}
 }
 
-// waitUntil polls until holds returns true.
-func waitUntil(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	ctx, tick := p2ptest.Deadline(t), time.NewTicker(2*time.Millisecond)
-	defer tick.Stop()
-	for !holds() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("not true in time: %s", what)
-		}
-	}
-}
-
 func connected(a, b host.Host) bool { return a.Network().Connectedness(b.ID()) == network.Connected }
 
 func TestAnswer(t *testing.T) {
@@ -173,7 +159,7 @@ func TestShardsOfPeers(t *testing.T) {
 	if err := other.Network().ClosePeer(own.ID()); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(t, "the peer is forgotten", func() bool { _, known := s.Shards(other.ID()); return !known })
+	p2ptest.Poll(t, "the peer is forgotten", func() bool { _, known := s.Shards(other.ID()); return !known })
 }
 
 // A light client is a peer without shards. The second request is a workaround for js-waku.
@@ -208,7 +194,7 @@ func TestAsksEveryPeerAndAnnouncesChanges(t *testing.T) {
 		for _, requests := range all {
 			expectRequest(t, requests, cluster, 3, shard, 0, packed, 1, 0)
 		}
-		waitUntil(t, "the answer is noted", func() bool { got, _ := s.Shards(dialled.ID()); return slices.Equal(got, []uint16{7}) })
+		p2ptest.Poll(t, "the answer is noted", func() bool { got, _ := s.Shards(dialled.ID()); return slices.Equal(got, []uint16{7}) })
 		index.Store(2)
 		for _, requests := range all {
 			expectRequest(t, requests, cluster, 3, shard, 2, packed, 1, 2)
@@ -234,7 +220,7 @@ func TestOtherClusterIsDropped(t *testing.T) {
 		log.Await(t, "peer of another cluster dropped")
 		answerer, _ := answeringHost(t, body)
 		_ = own.Connect(p2ptest.Deadline(t), *host.InfoFromHost(answerer)) // fails if the peer is dropped at once
-		waitUntil(t, name+": both are dropped", func() bool {
+		p2ptest.Poll(t, name+": both are dropped", func() bool {
 			return !connected(own, asker) && !connected(own, answerer)
 		})
 		if !s.Foreign(asker.ID()) || !s.Foreign(answerer.ID()) || s.Stats().Dropped != 2 {
@@ -242,7 +228,7 @@ func TestOtherClusterIsDropped(t *testing.T) {
 		}
 
 		// Until the asker has noticed the drop, Connect would keep the closed connection.
-		waitUntil(t, name+": the asker notices the drop", func() bool { return !connected(asker, own) })
+		p2ptest.Poll(t, name+": the asker notices the drop", func() bool { return !connected(asker, own) })
 		p2ptest.Connect(t, asker, own)
 		if _, err := ask(t, asker, own, frame([]byte{cluster, 3})); err != nil || s.Foreign(asker.ID()) {
 			t.Errorf("%s: a peer that has changed its cluster is not taken back: %v", name, err)
@@ -267,7 +253,7 @@ func TestPeersWithoutMetadataStay(t *testing.T) {
 		}
 	}
 	want := metadata.Stats{Unsupported: 1, Failed: 1, Refused: uint64(len(malformed))}
-	waitUntil(t, "all is counted", func() bool { return s.Stats() == want })
+	p2ptest.Poll(t, "all is counted", func() bool { return s.Stats() == want })
 	if !connected(own, plain) || !connected(own, garbled) {
 		t.Error("a peer was dropped")
 	}
