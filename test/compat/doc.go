@@ -1,4 +1,4 @@
-// Package compat tests that the Go API and make targets of msgpath's releases still exist.
+// Package compat tests that the make targets of msgpath's releases still exist.
 // Package internal/testutil/commandline does the same for commands and flags, and package test/compat/stored tests
 // that the releases' data still opens. "make compat" runs all three; CONTRIBUTING.md says how to add a release.
 //
