@@ -108,6 +108,13 @@ function choose(run) {
   update();
 }
 
+// differences lists the entries of choices that other does not have. That includes a choice
+// that does not apply to other, such as the provider if other has its effect in the database.
+function differences(choices, other) {
+  const names = Object.keys(choices).filter(name => choices[name] !== other[name]);
+  return names.map(name => `${$("legend", sets[name]).textContent}: ${choices[name]}`).join(", ");
+}
+
 // compare names what is different between the chosen and the pinned run.
 function compare() {
   const button = $(".compare"), titles = $$(".title");
@@ -116,8 +123,7 @@ function compare() {
   for (const title of titles) title.hidden = pinned === null;
   if (pinned === null) return;
   const now = choicesOf(chosen), then = choicesOf(pinned);
-  const differences = (of, from) => Object.keys(of).filter(name => name in from && of[name] !== from[name]).map(name => $("legend", sets[name]).textContent + ": " + of[name]).join(", ");
-  titles[0].textContent = chosen === pinned ? "Now. Change a choice, and this side follows." : "Now. " + differences(now, then);
+  titles[0].textContent = "Now. " + (differences(now, then) || "Change a choice, and this side follows.");
   titles[1].textContent = "Pinned. " + differences(then, now);
 }
 
