@@ -188,10 +188,20 @@ function sheet(panel, run) {
   };
 }
 
+// worksheet returns a sheet for each panel. Two compared runs are labelled as in their titles.
+function worksheet() {
+  const now = sheet(main, chosen);
+  if (pinned === null) return [now];
+  return [
+    {run: "Now", ...now},
+    {run: "Pinned", ...sheet(panels.lastElementChild, pinned)},
+  ];
+}
+
 function markdown(sheets) {
   const line = cells => `| ${cells.join(" | ")} |`;
   return sheets.flatMap(s => [
-    `## ${s.answer}`,
+    s.run ? `## ${s.run}: ${s.answer}` : `## ${s.answer}`,
     [s.headline, s.reason, s.design].join(" ").trim(),
     Object.entries(s.choices).map(([name, value]) => `- ${name}: ${value}`).join("\n"),
     Object.entries(s.figures).map(([name, value]) => `${name}: ${value}`).join(", ") + `. ${s.proof}.`,
@@ -200,7 +210,7 @@ function markdown(sheets) {
 }
 
 function save(kind) {
-  const sheets = $$(".panel").map((panel, i) => sheet(panel, i ? pinned : chosen));
+  const sheets = worksheet();
   const [type, text] = kind === "md" ? ["text/markdown", markdown(sheets)] : ["application/json", JSON.stringify(sheets, null, 2)];
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([text], {type}));
