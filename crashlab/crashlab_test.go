@@ -158,6 +158,79 @@ func TestProducerCrashes(t *testing.T) {
 	}
 }
 
+// facts is what the steps of a run show. TestReasons checks Result.Reason against them.
+type facts struct {
+	forgot         bool // the crash erased the consumer's memory of the message
+	rolledBack     bool // the crash undid a staged effect
+	unrecorded     bool // the crash left an effect that was neither remembered nor acknowledged
+	diedIdle       bool // the crash came before the effect was started
+	claimedEarly   bool // at the crash, the message was remembered and had had no effect
+	ackedEarly     bool // at the crash, the message was acknowledged and had had no effect
+	everRemembered bool
+	skipped        bool // the consumer recognised a copy
+}
+
+func factsOf(r Result) facts {
+	var f facts
+	acknowledged := false
+	before := Start(r.Combination)
+	for _, s := range r.Steps {
+		switch s.Kind {
+		case Acknowledge:
+			acknowledged = true
+		case Skip:
+			f.skipped = true
+		case ConsumerDies:
+			f.forgot = before.Known && !s.Known
+			f.rolledBack = before.Kind == Stage
+			f.unrecorded = before.Kind == Apply && !before.Known && !acknowledged
+			f.diedIdle = s.Effects == 0 && !f.rolledBack
+			f.claimedEarly = s.Effects == 0 && s.Known
+			f.ackedEarly = s.Effects == 0 && acknowledged
+		}
+		f.everRemembered = f.everRemembered || s.Known
+		before = s
+	}
+	return f
+}
+
+// For every combination, the reason names each cause of the outcome that the steps show, and no other.
+func TestReasons(t *testing.T) {
+	for _, c := range All() {
+		r := Run(c)
+		f := factsOf(r)
+		duplicated := r.Verdict() == Duplicate
+		lost := r.Verdict() == LostEffect
+		ranOnce := r.Calls == 1
+		repeatsOfCrash := 0
+		if f.unrecorded {
+			repeatsOfCrash = 1
+		}
+		causes := []struct {
+			phrase  string
+			applies bool
+		}{
+			{"its message was not", r.Publications == 0},
+			{"remembered the message before", lost && f.claimedEarly},
+			{"had its acknowledgement before", lost && f.ackedEarly},
+			{"memory died", duplicated && f.forgot},
+			{"done before the crash", duplicated && f.unrecorded},
+			{"Nothing recognises", !f.everRemembered && r.Effects > 1+repeatsOfCrash},
+			{"provider's key", r.Calls > r.Effects},
+			{"crash undid", f.rolledBack && !duplicated},
+			{"crash came before", ranOnce && f.diedIdle && !f.skipped},
+			{"delivered once", ranOnce && r.Deliveries == 1},
+			{"every copy", ranOnce && f.skipped && !f.rolledBack},
+			{"the later copies", ranOnce && f.skipped && f.rolledBack},
+		}
+		for _, cause := range causes {
+			if named := strings.Contains(r.Reason(), cause.phrase); named != cause.applies {
+				t.Errorf("%v: %q applies: %t, but the reason is %q", c.Values(), cause.phrase, cause.applies, r.Reason())
+			}
+		}
+	}
+}
+
 func TestParse(t *testing.T) {
 	for _, c := range append(All(), Combination{Outbox, NoCrash, Inbox, NoCrash, Database, NoProvider, 100}) {
 		if got, err := Parse(c.Values()); err != nil || got != c {

@@ -78,35 +78,45 @@ func (c Combination) Holds() bool {
 func (r Result) Reason() string {
 	consumerDied := slices.ContainsFunc(r.Steps, func(s State) bool { return s.Kind == ConsumerDies })
 	rolledBack := consumerDied && r.ConsumerCrash == AfterEffect && r.Effect == Database && r.Consumer != RecordAfter
+	skipped := slices.ContainsFunc(r.Steps, func(s State) bool { return s.Kind == Skip })
+	// The crash left an effect behind and caused a redelivery. An AckFirst consumer gets no redelivery.
+	crashRepeatedEffect := r.ConsumerCrash == AfterEffect && !rolledBack && r.Consumer != AckFirst
 	switch verdict := r.Verdict(); {
 	case verdict == LostIntent:
 		return "The order was committed and its message was not. An outbox commits both at once."
+	case verdict == LostEffect && r.Consumer == ClaimFirst && rolledBack:
+		return "The consumer remembered the message before the crash undid its effect, and then skipped the repeat."
 	case verdict == LostEffect && r.Consumer == ClaimFirst:
 		return "The consumer remembered the message before it had an effect, and then skipped the repeat."
+	case verdict == LostEffect && rolledBack:
+		return "The broker had its acknowledgement before the crash undid the effect, so it sends nothing again."
 	case verdict == LostEffect:
 		return "The broker had its acknowledgement before there was an effect, so it sends nothing again."
 
-	case verdict == Duplicate && (r.Consumer == NoDedup || r.Consumer == AckFirst):
-		return "Nothing recognises a repeated delivery, so it has its effect again."
+	case verdict == Duplicate && crashRepeatedEffect && r.Consumer == Inbox:
+		return "The external effect was done before the crash. No rollback of the inbox reaches it."
+	case verdict == Duplicate && crashRepeatedEffect && r.Effects > 2:
+		return "The effect was done before the crash, and stayed. Nothing recognises the other copies either."
+	case verdict == Duplicate && crashRepeatedEffect:
+		return "The effect was done before the crash, and nothing had recorded that yet. So it was run again."
 	case verdict == Duplicate && r.Consumer == SeenCache:
 		return "The consumer's memory died with it, and the effect stayed."
-	case verdict == Duplicate && r.Consumer == Inbox:
-		return "The external effect was done before the crash. No rollback of the inbox reaches it."
 	case verdict == Duplicate:
-		return "The effect was stored, and the note about it was not. So it was run again."
+		return "Nothing recognises a repeated delivery, so it has its effect again."
 
 	case r.Calls > 1:
 		return "The effect was asked for more than once. The provider's key made the repeats harmless."
-	case rolledBack && r.Consumer == Inbox && r.Deliveries > 2:
+	case rolledBack && r.Consumer == Inbox && skipped:
 		return "The crash undid effect and inbox entry together. The inbox stopped the later copies."
 	case rolledBack && r.Consumer == Inbox:
 		return "The crash undid effect and inbox entry together, so the next delivery did both."
+	case rolledBack && skipped:
+		return "The crash undid the effect. The consumer recognised the later copies."
 	case rolledBack:
 		return "The crash undid the effect, so the next copy was the first to count."
 	case r.Deliveries == 1:
 		return "The message was delivered once, so nothing had to be recognised."
-	case r.Consumer == NoDedup || r.Consumer == AckFirst ||
-		consumerDied && r.Deliveries == 2 && r.ConsumerCrash == BeforeEffect:
+	case !skipped:
 		return "The crash came before the effect, so the next copy was the first to count."
 	case r.Consumer == Inbox:
 		return "The inbox stopped every copy that came after the effect."
