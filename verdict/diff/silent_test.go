@@ -103,3 +103,18 @@ func TestNamedSiteMayFallToZero(t *testing.T) {
 		t.Errorf("exit code %d, %q", r.Exit, sentences(r))
 	}
 }
+
+// A printed row can become a run of its benchmark. The benchmark's counts must not drop out of the comparison then.
+func TestEventThatOnlySomeRunsCountFails(t *testing.T) {
+	read := func(decodes int) verdict.Record {
+		const lines = "BenchmarkBatch 16 4096 B/op\nBenchmarkBatch 100 %d decodes/op\nBenchmarkNote 100 1 decodes/op\n"
+		r, err := verdict.Read(fmt.Appendf(nil, lines, decodes))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	if r := Compare(read(1), read(5), Options{}); r.Exit != verdict.ExitUnusable {
+		t.Errorf("exit code %d, %q", r.Exit, sentences(r))
+	}
+}

@@ -1,6 +1,8 @@
 package gotest
 
 import (
+	"cmp"
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -60,6 +62,29 @@ func (s *scanner) applyHeader() {
 	}
 	b.header = s.partialHeader
 	b.isFromGoTest = b.isFromGoTest || s.partialHeader.pkg != ""
+}
+
+// platform returns the goos and goarch of the results that b prints next, such as "linux/amd64", or "" if neither is
+// known. After a whole header of go test, any later "goarch:" line is a log.
+func (b *binaryOutput) platform() string {
+	goos, goarch := b.config["goos"], b.config["goarch"]
+	if b.header.pkg != "" || b.header.cpu != "" {
+		goos, goarch = b.header.goos, b.header.goarch
+	}
+	return strings.Trim(goos+"/"+goarch, "/")
+}
+
+// checkOnePlatform returns an error if results come from several platforms. They would count as varying runs of one
+// benchmark, so the costlier platform would hide a rise on the other.
+func checkOnePlatform(results []Result) error {
+	first := ""
+	for _, r := range results {
+		first = cmp.Or(first, r.platform)
+		if r.platform != "" && r.platform != first {
+			return fmt.Errorf("line %d: results of %s follow those of %s: keep each platform in a file of its own", r.Line, r.platform, first)
+		}
+	}
+	return nil
 }
 
 // copyConfig copies the "key: value" lines of b into to, except pkg. A bare file, which has results but no other

@@ -26,6 +26,8 @@ type Result struct {
 	// mayBeLog is set if the line parses as a result, but go test would not have printed it in this form or place.
 	// The program under test may have logged it.
 	mayBeLog bool
+
+	platform string // such as "linux/amd64"; empty if unknown
 }
 
 // Value is a measurement with its unit as printed.
@@ -37,7 +39,8 @@ type Value struct {
 // Failure is a benchmark or, if Name is empty, a package that failed without a result.
 type Failure struct{ Package, Name, Reason string }
 
-// Parse reads text with LF line endings. A malformed result is an error with its line number.
+// Parse reads text with LF line endings. A malformed result is an error with its line number, and so is a result
+// of a second platform.
 func Parse(text string) (Output, error) {
 	out := Output{Config: make(map[string]string), Better: make(map[string]string)}
 	plain := scanner{out: &out}
@@ -52,5 +55,5 @@ func Parse(text string) (Output, error) {
 	}
 	events.close()
 	plain.finishWithoutStatus()
-	return out, cmp.Or(events.err, plain.err)
+	return out, cmp.Or(events.err, plain.err, checkOnePlatform(out.Results))
 }
