@@ -51,7 +51,7 @@ func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 			return verdict.Record{}, nil, adviseIfMissing(err, howToGetResult)
 		}
 		contents[file] = data
-		text, err := textfile.Decode(data)
+		text, err := textfile.DecodeWithLogs(data)
 		if i == 0 && inbox.IsResult(text) {
 			delivery = new(deliveryResults)
 		}

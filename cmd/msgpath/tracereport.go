@@ -52,7 +52,7 @@ func (t traceFile) analyze() (*analysis.Trace, error) {
 	if analysis.IsBinary(t.data) {
 		return analysis.Read(t.data)
 	}
-	text, err := textfile.Decode(t.data)
+	text, err := textfile.DecodeWithLogs(t.data)
 	if err != nil {
 		return nil, err
 	}
