@@ -87,7 +87,7 @@ func (s *settings) addFileSetting(key string, value *unstable.Node, origin strin
 			items = append(items, item)
 		}
 	}
-	v := setting{origin: origin}
+	v := setting{source: fromFile, origin: origin}
 	for _, item := range items {
 		text := string(item.Data)
 		switch item.Kind {
