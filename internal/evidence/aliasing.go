@@ -71,7 +71,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 		isChanged := use.Changed.At != ""
 		isSame := func(old verdict.AliasUse) bool {
 			sameLoan := old.Kind == use.Kind && old.After == use.After && isSameLine(old.Lent, use.Lent) && isSameLine(old.Released, use.Released)
-			return sameLoan && (!isChanged || isSameLine(old.Used, use.Used))
+			return sameLoan && old.IsSecondPut == use.IsSecondPut && (!isChanged || isSameLine(old.Used, use.Used))
 		}
 		switch {
 		case EndingOf(use) == EndShared:

@@ -19,6 +19,7 @@ type event struct {
 	copyNumber int             // the [removedCopy] that the event is about, by its number, or 0
 	isInput    bool            // a test has passed the bytes to the code under test
 	isReturn   bool            // the use is a return of the bytes, not an access
+	isPut      bool            // the use is a second Put of the bytes
 
 	made, ended, used stack // where the loan was made, where it ended, and where it was used
 }
@@ -53,7 +54,7 @@ func parseEvents(text string) (events []event) {
 	for _, line := range slices.Compact(slices.Sorted(strings.Lines(text))) {
 		line, isWhole := strings.CutSuffix(line, "\n")
 		f := strings.Split(line, "\t")
-		if !isWhole || len(f) != 9 {
+		if !isWhole || len(f) != 10 {
 			continue
 		}
 		number, _ := strconv.Atoi(f[3]) // on an error, 0 stands for no copy
@@ -64,9 +65,10 @@ func parseEvents(text string) (events []event) {
 			copyNumber: number,
 			isInput:    f[4] == "true",
 			isReturn:   f[5] == "true",
-			made:       parseStack(f[6]),
-			ended:      parseStack(f[7]),
-			used:       parseStack(f[8]),
+			isPut:      f[6] == "true",
+			made:       parseStack(f[7]),
+			ended:      parseStack(f[8]),
+			used:       parseStack(f[9]),
 		})
 	}
 	return events

@@ -57,7 +57,7 @@ func (s *script) start(_ context.Context, j job, limit time.Duration) (process, 
 		text += " spared"
 	}
 	s.started = append(s.started, text)
-	p := process{job: j, reports: "started\t\t\t0\tfalse\tfalse\t\t\t\n"}
+	p := process{job: j, reports: "started\t\t\t0\tfalse\tfalse\tfalse\t\t\t\n"}
 	room := 10
 	for _, name := range j.names {
 		p.cases = append(p.cases, gotree.Case{Name: name, Status: gotree.Running})

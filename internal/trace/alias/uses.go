@@ -36,6 +36,8 @@ func (x *Examination) usesOf(b *build, r run) (uses []use) {
 			Lent:     b.placeOf(e.made),
 			Released: b.placeOf(e.ended),
 			Used:     b.placeOf(e.used),
+
+			IsSecondPut: e.isPut,
 		}}
 		isNew := func(f frame) bool { return x.change.IsNewLine(f.file, b.textOf(f)) }
 		if u.copy != nil {

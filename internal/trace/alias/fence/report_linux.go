@@ -34,8 +34,8 @@ var (
 )
 
 // report appends a line to the file of reports, unless the same line was written before. Its fields are separated by
-// tabs: e; l's kind, ending, copyNumber and isInput; u.isReturn; and the three stacks where l was made, where it ended
-// and where it was used. A stack is a list of function, file and line, each followed by a zero byte.
+// tabs: e; l's kind, ending, copyNumber and isInput; u.isReturn and u.isPut; and the three stacks where l was made, where
+// it ended and where it was used. A stack is a list of function, file and line, each followed by a zero byte.
 func report(e event, l *loan, u *use) {
 	reportLen = 0
 	addText(string(e), '\t')
@@ -44,6 +44,7 @@ func report(e event, l *loan, u *use) {
 	addNumber(l.copyNumber, '\t')
 	addText(strconv.FormatBool(l.isInput), '\t')
 	addText(strconv.FormatBool(u.isReturn), '\t')
+	addText(strconv.FormatBool(u.isPut), '\t')
 	stacks := [...]*stack{&l.made, &l.ended, &u.at}
 	if !isNewReport(reportBuf[:reportLen], &stacks) {
 		return
