@@ -70,8 +70,11 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
 		isSame := func(old verdict.AliasUse) bool {
+			if old.IsSecondPut || use.IsSecondPut { // the change may have moved or renamed the function with the Put
+				return old.IsSecondPut == use.IsSecondPut && isSameLine(old.Lent, use.Lent)
+			}
 			sameLoan := old.Kind == use.Kind && old.After == use.After && isSameLine(old.Lent, use.Lent) && isSameLine(old.Released, use.Released)
-			return sameLoan && old.IsSecondPut == use.IsSecondPut && (!isChanged || isSameLine(old.Used, use.Used))
+			return sameLoan && (!isChanged || isSameLine(old.Used, use.Used))
 		}
 		switch {
 		case EndingOf(use) == EndShared:
