@@ -79,12 +79,13 @@ func TestLostCountersFailInSitesUnderAnyName(t *testing.T) {
 	}
 }
 
-func TestLockOfACSVShowsLostCounters(t *testing.T) {
-	csv := reread(t, verdict.WriteCSV, otherRelay(publisher("A").silent(), receiver("B")))
-	after := reread(t, verdict.WriteLock, csv)
-	for from, before := range everyBaseline(t, otherRelay(publisher("A"), receiver("B"))) {
-		if r := Compare(before, after, Options{}); r.Exit != verdict.ExitFailed {
-			t.Errorf("against %s: exit code %d, %q", from, r.Exit, sentences(r))
+func TestLockShowsLostCounters(t *testing.T) {
+	for to, result := range inEveryFormat(t, otherRelay(publisher("A").silent(), receiver("B"))) {
+		after := reread(t, verdict.WriteLock, result)
+		for from, before := range everyBaseline(t, otherRelay(publisher("A"), receiver("B"))) {
+			if r := Compare(before, after, Options{}); r.Exit != verdict.ExitFailed {
+				t.Errorf("%s against the lock of %s: exit code %d, %q", from, to, r.Exit, sentences(r))
+			}
 		}
 	}
 }
