@@ -188,7 +188,7 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 	}
 	fileHdr, ok := fileHeader(ctx, file)
 	if !ok {
-		return false, ctx.Err() // the file is new, or SQLite cannot read it without its log
+		return false, ctx.Err() // SQLite cannot read the file without its log
 	}
 	var hasFrames, changesHeader bool
 	bestFit := foreignLog
@@ -228,8 +228,8 @@ func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 		return h, false
 	}
 	defer func() { _ = db.Close() }() // read-only
-	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count FROM pragma_user_version, pragma_schema_version, pragma_page_count
-		WHERE EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'messages')`).Scan(&h.mark, &h.cookie, &h.pages)
+	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count
+		FROM pragma_user_version, pragma_schema_version, pragma_page_count`).Scan(&h.mark, &h.cookie, &h.pages)
 	var version int64
 	h.sinceSchema5 = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= minReadOnlySchema
 	return h, err == nil
