@@ -257,7 +257,8 @@ func testOneHash(t *testing.T, path Path, hash message.Algorithm) {
 	full := sample(1, 10_000)
 	full.Meta, full.RateLimitProof, full.Ephemeral, full.Version = []byte{}, []byte("proof"), proto.Bool(false), proto.Uint32(0)
 	full.ProtoReflect().SetUnknown([]byte{0xaa, 6, 1, 0})
-	for i, m := range []*pb.WakuMessage{full, {ContentTopic: contentTopic}, sample(2, 150_000)} {
+	minimal := &pb.WakuMessage{ContentTopic: contentTopic, Timestamp: proto.Int64(1)}
+	for i, m := range []*pb.WakuMessage{full, minimal, sample(2, 150_000)} {
 		want := hash.Sum(topicA, m)
 		if got := a.publish(topicA, m); got != want {
 			t.Errorf("message %d: published with hash %v, want %v", i, got, want)
