@@ -1,8 +1,15 @@
 package bench
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/config"
+
+	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -20,4 +27,30 @@ func TestBareGossipsubHoldsTheLargestWindow(t *testing.T) {
 		}},
 	}
 	expectReasons(t, o, map[string]string{PathRaw: "", "by-hand": ""})
+}
+
+// The default relay.Path is zerocopy, whose tuning the path raw must not inherit.
+func TestOnlyRawTunedCombinesWrites(t *testing.T) {
+	mesh := func(path string) bare.Options {
+		return meshArm(path, "").newTarget(smallMesh(path), NodeOptions{}).(*meshTarget).options.bareOptions()
+	}
+	for name, c := range map[string]struct {
+		options bare.Options
+		want    bool
+	}{
+		"macro raw":      {NewRaw(NodeOptions{}).(*rawTarget).bareOptions(), false},
+		"mesh raw":       {mesh(PathRaw), false},
+		"mesh raw+tuned": {mesh(rawTuned), true},
+	} {
+		var host libp2p.Config
+		if err := host.Apply(c.options.Host()...); err != nil {
+			t.Fatal(err)
+		}
+		combinesWrites := slices.ContainsFunc(host.SecurityTransports, func(s config.Security) bool {
+			return strings.Contains(fmt.Sprintf("%T", s.Constructor), "coalesce")
+		})
+		if combinesWrites != c.want {
+			t.Errorf("%s: combines writes: %v, want %v", name, combinesWrites, c.want)
+		}
+	}
 }
