@@ -14,6 +14,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -54,14 +55,19 @@ type Stats struct {
 	Dropped     uint64 // connections closed because the peer is in another cluster
 }
 
+// An Announcement is emitted on the host's event bus when a peer of this node's cluster has sent its metadata.
+// [Service.Shards] then returns the peer's new shards.
+type Announcement struct{ Peer peer.ID }
+
 // A Service exchanges metadata with the peers of a host.
 type Service struct {
-	host         host.Host
-	opts         Options
-	life         *lifecycle.Life
-	foreignPeers *lru.Cache[peer.ID, string] // peers of other clusters, each with the ID of its last dropped connection
-	dropWarning  lifecycle.Warning           // rate-limits the warning about dropped peers
-	tally        struct{ served, refused, answered, unsupported, failed, dropped atomic.Uint64 }
+	host          host.Host
+	opts          Options
+	life          *lifecycle.Life
+	foreignPeers  *lru.Cache[peer.ID, string] // peers of other clusters, each with the ID of its last dropped connection
+	dropWarning   lifecycle.Warning           // rate-limits the warning about dropped peers
+	announcements event.Emitter               // set by Run before the first exchange
+	tally         struct{ served, refused, answered, unsupported, failed, dropped atomic.Uint64 }
 
 	mu         sync.Mutex
 	peerShards map[peer.ID][]uint16 // the shards that each connected peer announced last
@@ -97,6 +103,10 @@ func (s *Service) Run(ctx context.Context) error {
 		return fmt.Errorf("metadata: run: %w", err)
 	}
 	defer end()
+	if s.announcements, err = s.host.EventBus().Emitter(new(Announcement)); err != nil {
+		return fmt.Errorf("metadata: run: %w", err)
+	}
+	defer s.announcements.Close()
 	defer s.drainExchanges()
 	s.host.SetStreamHandler(Protocol, func(st network.Stream) {
 		if !s.startExchange(func() { s.answer(ctx, st) }) {
@@ -266,16 +276,13 @@ func (s *Service) answer(ctx context.Context, st network.Stream) {
 func (s *Service) recordPeer(conn network.Conn, theirs info) (sameCluster bool) {
 	p := conn.RemotePeer()
 	s.opts.Logger.Debug("peer has named its cluster", "peer", p, "cluster", theirs.cluster, "shards", theirs.shards)
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if theirs.cluster == uint64(s.opts.Cluster) {
-		s.foreignPeers.Remove(p)
-		// If p has disconnected, forgetIfDisconnected may have run already, and nothing would delete the entry.
-		if s.host.Network().Connectedness(p) == network.Connected {
-			s.peerShards[p] = theirs.shards
-		}
+		s.recordShards(p, theirs.shards)
+		_ = s.announcements.Emit(Announcement{Peer: p}) // fails only after Run has closed the emitter
 		return true
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if lastConnID, _ := s.foreignPeers.Peek(p); lastConnID == conn.ID() {
 		return false // an earlier exchange on this connection, in either direction, has counted the drop
 	}
@@ -286,6 +293,16 @@ func (s *Service) recordPeer(conn network.Conn, theirs info) (sameCluster bool) 
 			"cluster", theirs.cluster, "own_cluster", s.opts.Cluster, "connections", n)
 	}
 	return false
+}
+
+func (s *Service) recordShards(p peer.ID, shards []uint16) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.foreignPeers.Remove(p)
+	// If p has disconnected, forgetIfDisconnected may have run already, and nothing would delete the entry.
+	if s.host.Network().Connectedness(p) == network.Connected {
+		s.peerShards[p] = shards
+	}
 }
 
 func (s *Service) forgetIfDisconnected(p peer.ID) {

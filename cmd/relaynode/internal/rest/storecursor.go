@@ -1,0 +1,64 @@
+package rest
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/message"
+)
+
+// A storePosition says how far a query has read each of its store nodes. As a paginationCursor, it keeps the choice of
+// those nodes from page to page.
+//
+// One hash cannot be the cursor of several store nodes, because each refuses the hash of a message that it lacks. A time
+// bound cannot either: nwaku refuses a range of more than 24 hours.
+type storePosition struct {
+	Nodes []queriedNode // the store nodes that have more messages
+	Last  *message.Key  // the last message that a merge has returned; nil if the query has only one store node
+}
+
+// A queriedNode is one of the store nodes that a query reads from. It has no address, because a client can write any
+// cursor.
+type queriedNode struct {
+	ID     peer.ID
+	Cursor *message.Hash // selects the node's next entry; nil before its first
+
+	// IsSpare lets the query go on if the node fails. A node is spare if the nodes before it relay its shards of the
+	// query, until it sends a message that they lack.
+	IsSpare bool
+}
+
+// isMerge reports whether the query reads from several store nodes, or has done so on an earlier page.
+func (p storePosition) isMerge() bool { return len(p.Nodes) > 1 || p.Last != nil }
+
+// positionPrefix distinguishes a storePosition from a cursor that is a hash.
+const positionPrefix = "nodes."
+
+// format returns p as a paginationCursor, which is "" after the last page. The cursor of an only store node is a hash,
+// as in nwaku, unless keepNodes is set.
+func (p storePosition) format(keepNodes bool) string {
+	if len(p.Nodes) == 0 {
+		return ""
+	}
+	if hash := p.Nodes[0].Cursor; hash != nil && !p.isMerge() && !keepNodes {
+		return formatHash(*hash)
+	}
+	b, _ := json.Marshal(p) // no field can fail
+	return positionPrefix + base64.RawURLEncoding.EncodeToString(b)
+}
+
+// parseStorePosition is the inverse of format for a cursor that is not a hash.
+func parseStorePosition(text string) (p storePosition, ok bool) {
+	b, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(text, positionPrefix))
+	if err != nil || json.Unmarshal(b, &p) != nil {
+		return p, false
+	}
+	ids := make(map[peer.ID]bool)
+	for _, n := range p.Nodes {
+		ids[n.ID] = true
+	}
+	return p, len(ids) > 0 && len(ids) == len(p.Nodes) // each repetition would hold another page in memory
+}
