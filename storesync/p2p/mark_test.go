@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -142,22 +141,15 @@ func TestOldRefusedMessagesAreNotRefetched(t *testing.T) {
 	}
 }
 
-// After a refusal, sessions skip old messages. If an old message is added later, the Store.Compared callback must still
-// be told once both sides hold it.
-func TestOldMessageIsCompared(t *testing.T) {
+// After a refusal, sessions skip old messages. An old message that is added later must still reach the peer.
+func TestLateOldMessageIsSynced(t *testing.T) {
 	sa, sb, late := storeOf(0, 10).join(topic), storeOf(0, 11).join(topic), numbered(-5)
-	var held bool
 	sa.refuseFrom(10)
-	sa.compared = func(_ context.Context, has func(message.Key) bool) {
-		held = has(message.Key{Timestamp: late.GetTimestamp(), Hash: hashOf(late)})
-	}
 	p := newPair(t, sa, sb, Options{})
 	p.sync()
 	sa.put(late)
-	for i, want := range []bool{false, true} {
-		if p.sync(); held != want {
-			t.Errorf("session %d: held %v, want %v", i, held, want)
-		}
+	if r := p.sync(); r.Served != 1 {
+		t.Errorf("%+v, want the old message served", r)
 	}
 }
 

@@ -1,11 +1,9 @@
 package p2p
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,39 +14,25 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A session compares only the topics that both sides have joined, whatever else they store. The Store.Compared callback
-// is told only about messages on those topics.
+// A session compares only the topics that both sides have joined, whatever else they store.
 func TestSharedTopics(t *testing.T) {
-	var held []string
 	sa := newStore().join("both", "a").fill("both", 0, 60).fill("a", 0, 50).fill("left", 0, 50)
 	sb := newStore().join("both", "left").fill("both", 40, 100).fill("a", 0, 70).fill("left", 0, 70)
-	sa.compared = func(_ context.Context, has func(message.Key) bool) {
-		held = nil
-		for k := range sa.set.Keys() {
-			if topic, _ := sa.set.Topic(k); has(k) && !slices.Contains(held, topic) {
-				held = append(held, topic)
-			}
-		}
-		slices.Sort(held)
-	}
 	a, b := start(t, sa, Options{}), start(t, sb, Options{})
 	for _, step := range []struct {
-		name         string
-		topics, held []string
-		need, have   int
+		name       string
+		topics     []string
+		need, have int
 	}{
-		{"one in common", []string{"both", "a"}, []string{"both"}, 40, 40},
-		{"none in common", []string{"a"}, nil, 0, 0},
-		{"none at all", []string{}, nil, 0, 0},
-		{"another joined", []string{"both", "left"}, []string{"both", "left"}, 20, 0},
+		{"one in common", []string{"both", "a"}, 40, 40},
+		{"none in common", []string{"a"}, 0, 0},
+		{"none at all", []string{}, 0, 0},
+		{"another joined", []string{"both", "left"}, 20, 0},
 	} {
 		sa.join(step.topics...)
 		r := a.sync(t, b)
 		if r.Need != step.need || r.Received != step.need || r.Have != step.have || r.Served != step.have || r.Refused > 0 || r.More {
 			t.Errorf("%s: %+v, want %d fetched and %d served", step.name, r, step.need, step.have)
-		}
-		if !slices.Equal(held, step.held) {
-			t.Errorf("%s: both held messages of %q, want %q", step.name, held, step.held)
 		}
 	}
 }
