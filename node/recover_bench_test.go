@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/internal/testutil"
@@ -25,6 +26,7 @@ func BenchmarkRecover(b *testing.B) {
 		seen := make(chan struct{}, messages)
 		o := node.Options{Archive: "sqlite:" + filepath.Join(b.TempDir(), name+".db"), Sync: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
 		o.SyncOptions.Settle = time.Nanosecond
+		o.SyncOptions.Peers = func() []peer.ID { return nil } // the benchmark begins the sessions
 		o.Relay = relay.Options{Path: relay.PathZerocopy, Topics: []string{topic}, AllowNoPeers: true, Stages: []relay.Stage{
 			func(context.Context, *message.Envelope) error { seen <- struct{}{}; return nil },
 		}}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/archive"
@@ -18,13 +19,17 @@ import (
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
-// withSync returns the options of a node with the named archive, whose sync range reaches back to 1970.
+// withSync returns the options of a node with the named archive, whose sync range reaches back to 1970. The
+// node begins a session only when the test calls Syncer.Sync.
 func withSync(archive string) Options {
 	o := options(shard0)
 	o.Archive, o.Sync = archive, true
-	o.SyncOptions = p2p.Options{Range: 100 * 365 * 24 * time.Hour, Settle: time.Nanosecond}
+	o.SyncOptions = p2p.Options{Range: 100 * 365 * 24 * time.Hour, Settle: time.Nanosecond, Peers: noPeers}
 	return o
 }
+
+// noPeers, as SyncOptions.Peers, keeps a node from beginning sync sessions by itself.
+func noPeers() []peer.ID { return nil }
 
 // One of three nodes is down while messages are published, and then restarts and syncs. Afterwards all archives and
 // sync sets are equal, every hash matches its message, and the fetched messages have reached the application.

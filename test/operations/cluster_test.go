@@ -41,8 +41,9 @@ type cluster struct {
 // syncOptions shortens the waits of store sync, and keeps its default limits and Range.
 func syncOptions(n nodePlan) p2p.Options {
 	o := p2p.Options{Settle: time.Second, PeerPeriod: 2 * time.Second, StepTime: 5 * time.Second}
-	if !n.answersOnly {
-		o.Interval = 250 * time.Millisecond
+	o.Interval = 250 * time.Millisecond
+	if n.answersOnly {
+		o.Peers = func() []peer.ID { return nil }
 	}
 	return o
 }

@@ -36,6 +36,7 @@ func main() {
 	defer cancel()
 	backend := archive.NewMemory()
 	o := node.Options{Sync: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	o.SyncOptions.Peers = func() []peer.ID { return nil } // only syncWith begins sessions
 	o.Backend = func(context.Context) (archive.Backend, error) { return backend, nil }
 	for spec := range strings.SplitSeq(os.Args[1], ",") {
 		var topic string
