@@ -37,6 +37,8 @@ func (slowInbox) Format() message.Format { return message.Format{Hash: message.W
 
 func (slowInbox) Since() time.Time { return time.Time{} }
 
+func (slowInbox) History() delivery.History { return delivery.HistoryAuto }
+
 func (slowInbox) Run(ctx context.Context, _ delivery.Publisher) error {
 	<-ctx.Done()
 	return nil

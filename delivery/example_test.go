@@ -49,7 +49,7 @@ func ExampleDelivery_Prepare() {
 	})
 
 	_, err = d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order", Payload: []byte("tea")})
-	check(err)
+	check(err) // a message without a key cannot cause ErrConflict
 	check(d.Run(ctx, nil))
 	var charge string
 	check(db.QueryRow(`SELECT charge FROM payments`).Scan(&charge))

@@ -230,7 +230,7 @@ func TestEndlessSerializationFailure(t *testing.T) {
 	defer stop()
 	running.Go(func() { _ = d.Run(ctx, nil) })
 	for tick := time.Tick(10 * time.Millisecond); ; <-tick {
-		tried, err := a.db.(delivery.Monitor).Attempted(ctx, a.queue, "", 0)
+		tried, err := a.db.Attempted(ctx, a.queue, "", 0)
 		check(t, err)
 		if tried.Overdue == 1 && strings.Contains(tried.Postponed, "40001") {
 			return

@@ -56,13 +56,8 @@ func databaseIn(t *testing.T, encoding string) string {
 	return u.String()
 }
 
-type monitoredDatabase[Tx any] interface {
-	delivery.Database[Tx]
-	delivery.Monitor
-}
-
 // requireRecorded lets messages fail with text in each possible way, and requires that db stores it as want.
-func requireRecorded[Tx any](t *testing.T, db monitoredDatabase[Tx], batch int, text, want string) {
+func requireRecorded[Tx any](t *testing.T, db delivery.Database[Tx], batch int, text, want string) {
 	ctx := waitContext(t)
 	d, err := delivery.New(db, delivery.Options{
 		Consumer: "test", Workers: 1, Batch: batch, Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler),
