@@ -70,8 +70,8 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
 		isSame := func(old verdict.AliasUse) bool {
-			if old.IsSecondPut || use.IsSecondPut { // the change may have moved or renamed the function with the Put
-				return old.IsSecondPut == use.IsSecondPut && isSameLine(old.Lent, use.Lent)
+			if old.IsSecondPut || use.IsSecondPut {
+				return isSameSecondPut(old, use, after.Uses)
 			}
 			sameLoan := old.Kind == use.Kind && old.After == use.After && isSameLine(old.Lent, use.Lent) && isSameLine(old.Released, use.Released)
 			return sameLoan && (!isChanged || isSameLine(old.Used, use.Used))
@@ -86,6 +86,22 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 		}
 	}
 	return certain, doubtful
+}
+
+// isSameSecondPut reports whether old, a use in the base, and use, one of usesAfter, are the same second Put. It goes
+// by the function that took the buffer, because the change may have moved the calls of Put.
+//
+// That function may have been renamed too. But many functions take a buffer with the same line of text, so the text
+// counts only if the old function no longer has the bug.
+func isSameSecondPut(old, use verdict.AliasUse, usesAfter []verdict.AliasUse) bool {
+	if !old.IsSecondPut || !use.IsSecondPut {
+		return false
+	}
+	isInOldFunction := func(u verdict.AliasUse) bool { return u.IsSecondPut && u.Lent.Function == old.Lent.Function }
+	if slices.ContainsFunc(usesAfter, isInOldFunction) {
+		return isInOldFunction(use)
+	}
+	return isSameLine(old.Lent, use.Lent)
 }
 
 // RemovedCopies groups the lines at which a change newly shares bytes, as by removing a copy, by their verdict.
