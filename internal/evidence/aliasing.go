@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -66,12 +67,15 @@ func IsKnownFromPut(use verdict.AliasUse) bool {
 // and released in the same way and at the same lines. The lines that use the bytes may differ, because only the first
 // use of borrowed bytes is recorded, and in concurrent code chance decides which use comes first. But if the use has a
 // changed line in one of its call stacks, the lines that use the bytes must match too.
+//
+// The outcome for a use must not depend on the other uses in after: package alias asks about one use at a time, to
+// decide whether the base must run.
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
 		isSame := func(old verdict.AliasUse) bool {
 			if old.IsSecondPut || use.IsSecondPut {
-				return isSameSecondPut(old, use, after.Uses)
+				return isSameSecondPut(old, use)
 			}
 			sameLoan := old.Kind == use.Kind && old.After == use.After && isSameLine(old.Lent, use.Lent) && isSameLine(old.Released, use.Released)
 			return sameLoan && (!isChanged || isSameLine(old.Used, use.Used))
@@ -88,20 +92,12 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	return certain, doubtful
 }
 
-// isSameSecondPut reports whether old, a use in the base, and use, one of usesAfter, are the same second Put. It goes
-// by the function that took the buffer, because the change may have moved the calls of Put.
-//
-// That function may have been renamed too. But many functions take a buffer with the same line of text, so the text
-// counts only if the old function no longer has the bug.
-func isSameSecondPut(old, use verdict.AliasUse, usesAfter []verdict.AliasUse) bool {
-	if !old.IsSecondPut || !use.IsSecondPut {
-		return false
-	}
-	isInOldFunction := func(u verdict.AliasUse) bool { return u.IsSecondPut && u.Lent.Function == old.Lent.Function }
-	if slices.ContainsFunc(usesAfter, isInOldFunction) {
-		return isInOldFunction(use)
-	}
-	return isSameLine(old.Lent, use.Lent)
+// isSameSecondPut reports whether old, a use in the base, and use are the same second Put. It goes by the line that took
+// the buffer, because the change may have moved the calls of Put. Many packages have such a line with the same text, so
+// both lines must be in one directory.
+func isSameSecondPut(old, use verdict.AliasUse) bool {
+	isSameDirectory := path.Dir(old.Lent.At) == path.Dir(use.Lent.At)
+	return old.IsSecondPut && use.IsSecondPut && isSameDirectory && isSameLine(old.Lent, use.Lent)
 }
 
 // RemovedCopies groups the lines at which a change newly shares bytes, as by removing a copy, by their verdict.
