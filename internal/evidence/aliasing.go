@@ -1,7 +1,6 @@
 package evidence
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -73,13 +72,7 @@ func IsKnownFromPut(use verdict.AliasUse) bool {
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
 		isChanged := use.Changed.At != ""
-		isSame := func(old verdict.AliasUse) bool {
-			if old.IsSecondPut || use.IsSecondPut {
-				return isSameSecondPut(old, use)
-			}
-			sameLoan := old.Kind == use.Kind && old.After == use.After && isSameLine(old.Lent, use.Lent) && isSameLine(old.Released, use.Released)
-			return sameLoan && (!isChanged || isSameLine(old.Used, use.Used))
-		}
+		isSame := func(old verdict.AliasUse) bool { return isSameUse(old, use) }
 		switch {
 		case EndingOf(use) == EndShared:
 		case LoanOf(use) != LoanUncopied && slices.ContainsFunc(before.Uses, isSame):
@@ -92,12 +85,18 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	return certain, doubtful
 }
 
-// isSameSecondPut reports whether old, a use in the base, and use are the same second Put. It goes by the line that took
-// the buffer, because the change may have moved the calls of Put. Many packages have such a line with the same text, so
-// both lines must be in one directory.
-func isSameSecondPut(old, use verdict.AliasUse) bool {
-	isSameDirectory := path.Dir(old.Lent.At) == path.Dir(use.Lent.At)
-	return old.IsSecondPut && use.IsSecondPut && isSameDirectory && isSameLine(old.Lent, use.Lent)
+// isSameUse reports whether old, a use in the base, shows the same bug as use.
+func isSameUse(old, use verdict.AliasUse) bool {
+	// Many packages take a buffer with the same line of text, so the text counts only within the tests of one package.
+	isRelated := old.TestedPackage == use.TestedPackage || old.Lent.Function == use.Lent.Function
+	isSameKind := old.Kind == use.Kind && old.After == use.After && old.IsSecondPut == use.IsSecondPut
+	switch {
+	case !isRelated || !isSameKind || !isSameLine(old.Lent, use.Lent):
+		return false
+	case use.IsSecondPut: // the change may have moved both calls of Put
+		return true
+	}
+	return isSameLine(old.Released, use.Released) && (use.Changed.At == "" || isSameLine(old.Used, use.Used))
 }
 
 // RemovedCopies groups the lines at which a change newly shares bytes, as by removing a copy, by their verdict.

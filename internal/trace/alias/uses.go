@@ -37,7 +37,8 @@ func (x *Examination) usesOf(b *build, r run) (uses []use) {
 			Released: b.placeOf(e.ended),
 			Used:     b.placeOf(e.used),
 
-			IsSecondPut: e.isPut,
+			IsSecondPut:   e.isPut,
+			TestedPackage: b.Package.ImportPath,
 		}}
 		isNew := func(f frame) bool { return x.change.IsNewLine(f.file, b.textOf(f)) }
 		if u.copy != nil {
