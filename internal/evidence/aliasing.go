@@ -76,7 +76,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 		switch {
 		case EndingOf(use) == EndShared:
 		case LoanOf(use) != LoanUncopied && slices.ContainsFunc(before.Uses, isSame):
-		case !use.Sporadic && (isChanged || !before.Partial):
+		case !use.Sporadic && (isChanged || !slices.Contains(before.PartialPackages, use.TestedPackage)):
 			certain = append(certain, use)
 		default:
 			doubtful = append(doubtful, use)
