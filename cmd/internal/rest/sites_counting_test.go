@@ -20,7 +20,7 @@ import (
 // TestDeclaredSites compares sites.txt with the counter sites that exist at run time. Every package with such sites
 // must be imported above. The test is here because only code below cmd/relaynode can import package rest.
 func TestDeclaredSites(t *testing.T) {
-	const sitesFile = "../../../../test/lint/sites.txt"
+	const sitesFile = "../../../test/lint/sites.txt"
 	listed, err := sitelist.Read(sitesFile)
 	if err != nil {
 		t.Fatal(err)
