@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath"
-	"github.com/msgpath/msgpath/verdict"
 )
 
 // This test replaces the embedded lock, so it must not run in parallel.
@@ -14,7 +13,7 @@ func TestLockWithMergeConflictAdvisesMakeLock(t *testing.T) {
 	lock := msgpath.Lock
 	t.Cleanup(func() { msgpath.Lock = lock })
 	msgpath.Lock = slices.Concat(lock, []byte("<<<<<<< HEAD\n"))
-	_, err := readBuiltInLock(verdict.Record{}, true)
+	_, err := readBuiltInLock()
 	if err == nil {
 		t.Fatal("a lock with a conflict marker is read")
 	}

@@ -120,7 +120,8 @@ func newAnswer(p Page) answer {
 	}
 	a.setHeading(p, len(rises) > 0, len(better) > 0)
 	if len(a.Causes)+len(a.Failures) == 0 {
-		a.Lead = leadText(p.Run.Index())
+		timed, _ := p.Run.SplitUntimed()
+		a.Lead = leadText(timed.Index())
 	}
 	return a
 }
