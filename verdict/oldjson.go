@@ -28,9 +28,8 @@ type nodeOfSchema2 struct {
 	}
 }
 
-// readSchema2 reads a result from before there was a Record, so that a commit from then
-// can be compared with a newer one. Distributions of latencies and the heap's curve are
-// left out.
+// readSchema2 reads a result of schema version 2, so that it can be compared with a newer one. Distributions of
+// latencies and the heap's curve are left out.
 func readSchema2(text []byte) (r Record, err error) {
 	var doc struct {
 		MeasuredAt  time.Time

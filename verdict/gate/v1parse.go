@@ -30,6 +30,22 @@ type v1Parser struct {
 }
 
 // parseVersioned reads a budget that has the key "version", which the current format lacks.
+//
+// A budget with "version: 1" is checked by the rules of that format, whereas the current format checks memory and times
+// by their median. To convert a budget:
+//
+//	version 1                                      current
+//	hard: {max: 3}                                 max: 3
+//	soft: {max: 3}                                 max: 3 and warn: true
+//	change: {max: 2%}, or {min: -2%} for a rate    change: 2%
+//	soft-change                                    change and warn: true
+//	tables                                         a lock file, or limits with site and equal
+//	owner                                          part of reason
+//	B/msg                                          allocated bytes/msg
+//	copied-B/msg                                   copied bytes/msg
+//	cpu-ns/msg                                     CPU time/msg; a time without a unit is in seconds
+//	ns/op                                          time/op; a time without a unit is in seconds
+//	scenario: macro_filter5                        scenario: macro and path: "*+light"
 func parseVersioned(file string, text []byte) (b Budget, versioned bool, err error) {
 	var head struct{ Version yaml.Node }
 	var doc yaml.Node
