@@ -42,10 +42,10 @@ func documentedGrants(t *testing.T) string {
 	return strings.Join(grants, "\n")
 }
 
-// The manual's downgrade to schema version 7 keeps the messages, and the tables can be migrated again.
+// The changelog's downgrade to schema version 7 keeps the messages, and the tables can be migrated again.
 func TestDocumentedDowngrade(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/upgrading.md")
+	page, err := os.ReadFile("../../CHANGELOG.md")
 	check(t, err)
 	a := viaPgx.start(t, postgrestest.Database(t))
 	id := a.lease(1)
