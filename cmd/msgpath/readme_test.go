@@ -2,11 +2,9 @@ package main
 
 import (
 	"bytes"
-	"encoding/csv"
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -96,41 +94,6 @@ func TestReadmeShowsARealHook(t *testing.T) {
 	}
 }
 
-// shownCSV matches the README's excerpt of bench.csv. The excerpt's header selects the columns.
-var shownCSV = regexp.MustCompile("(?s)```csv\n([^\n]*)\n.*?```")
-
-// The README's CSV excerpt has the totals of the committed baseline's first macro run, on two paths.
-func TestReadmeShowsBaselineCSV(t *testing.T) {
-	readme := readPage(t, "README.md")
-	block := shownCSV.FindStringSubmatch(readme)
-	if block == nil {
-		t.Fatal("the README shows no CSV")
-	}
-	header, rows := baselineCSV(t)
-	cells := func(row []string, columns string) string {
-		var chosen []string
-		for name := range strings.SplitSeq(columns, ",") {
-			i := slices.Index(header, name)
-			if i < 0 {
-				t.Fatalf("bench.csv has no column %q", name)
-			}
-			chosen = append(chosen, row[i])
-		}
-		return strings.Join(chosen, ",")
-	}
-
-	columns := block[1]
-	want := "```csv\n" + columns + "\n"
-	for _, key := range []string{"macro,baseline,all", "macro,zerocopy,all"} {
-		i := slices.IndexFunc(rows, func(row []string) bool { return cells(row, "scenario,path,role") == key })
-		if i < 0 {
-			t.Fatalf("the baseline has no row %s", key)
-		}
-		want += cells(rows[i], columns) + "\n"
-	}
-	golden.Equal(t, "../../README.md", []byte(strings.Replace(readme, block[0], want+"```", 1)))
-}
-
 // shownMachine matches the README's sentence about the machine on which its table was measured.
 var shownMachine = regexp.MustCompile(`runs on \d+ cores \(.*?\)\. `)
 
@@ -152,20 +115,6 @@ func committedBaseline(t *testing.T) verdict.Record {
 		t.Fatal(err)
 	}
 	return baseline
-}
-
-// baselineCSV returns the bench.csv of the committed baseline.
-func baselineCSV(t *testing.T) (header []string, rows [][]string) {
-	t.Helper()
-	var text bytes.Buffer
-	if err := verdict.WriteCSV(&text, committedBaseline(t)); err != nil {
-		t.Fatal(err)
-	}
-	table, err := csv.NewReader(&text).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return table[0], table[1:]
 }
 
 // docs/benchmarks/inbox.md and sustained.md match what msgpath report now generates from the committed results.

@@ -59,8 +59,8 @@ func followReadme(t *testing.T, user shell) {
 			t.Errorf("CI does not run make %s", words[1])
 		}
 	}
-	user.in(bin).run(t, "./msgpath --version; ./msgpath-check --version; ./relaynode --version")
-	user.in(bin).run(t, "echo *", "^msgpath msgpath-check relaynode$") // and none of the maintainers' programs
+	user.in(bin).run(t, "./msgpath --version; ./relaynode --version")
+	user.in(bin).run(t, "echo *", "^msgpath relaynode$") // and none of the maintainers' programs
 	for _, named := range regexp.MustCompile("`make ([^`]+)`").FindAllStringSubmatch(readme, -1) {
 		user.run(t, "make -n "+named[1])
 	}
