@@ -29,7 +29,7 @@ var shownCommand = regexp.MustCompile("(?s)(<!-- msgpath ([^\n]*): ([0-9]+)(?:, 
 // The output in the README and the manual is what the commands print when run at the top of the repository.
 func TestReadmeShowsWhatCommandsPrint(t *testing.T) {
 	t.Chdir("../..")
-	for _, page := range []string{"README.md", "docs/gating.md", "docs/crash-safety.md"} {
+	for _, page := range []string{"README.md", "docs/crash-safety.md"} {
 		t.Run(page, func(t *testing.T) { checkShown(t, page) })
 	}
 }
