@@ -74,11 +74,6 @@ func contentTopics(messages []*pb.WakuMessage) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// generateAll is like generate, but returns all messages at once.
-func generateAll(seed uint64, p Profile, n int, base time.Time, first int) []*pb.WakuMessage {
-	return workload{newMessage: generate(seed, p, n, base, first)}.messages(first, first+n)
-}
-
 // generate returns a source of n messages with the sizes of p, numbered from first. The messages depend only on
 // the arguments. Two sources with the same seed and base share no message, payload or timestamp if their numbers do
 // not overlap. That is why warm-up messages are numbered after the measured ones.

@@ -170,3 +170,8 @@ func BenchmarkNewWorkload(b *testing.B) {
 		generateAll(42, DefaultProfile(), 1000, baseTime, 0)
 	}
 }
+
+// generateAll is like generate, but returns all messages at once.
+func generateAll(seed uint64, p Profile, n int, base time.Time, first int) []*pb.WakuMessage {
+	return workload{newMessage: generate(seed, p, n, base, first)}.messages(first, first+n)
+}

@@ -2,10 +2,10 @@ package gate
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -120,12 +120,12 @@ func TestVersion1MissingFigures(t *testing.T) {
 	}
 }
 
-func TestVersion1BuiltInCounts(t *testing.T) {
-	text, err := msgpath.Budget("counts")
+func TestVersion1TablesOfRelay(t *testing.T) {
+	text, err := os.ReadFile("testdata/counts.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := Parse("counts", text)
+	b, err := Parse("counts.yaml", text)
 	if err != nil {
 		t.Fatal(err)
 	}

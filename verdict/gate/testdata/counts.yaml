@@ -1,5 +1,4 @@
 # The exact counts of every path, node and call site; "*" is every other site.
-# Deprecated: use "msgpath diff msgpath.lock RUN" or "msgpath bench all --counts".
 version: 1
 
 tables:
