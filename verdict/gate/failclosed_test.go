@@ -28,10 +28,10 @@ func TestWhatMustNotPass(t *testing.T) {
 	goTest := read("pkg: example.org/codec\nBenchmarkA 100 900 ns/op 1 decodes/op\nPASS\n")
 
 	for name, c := range map[string]struct {
-		budget          string
-		run, base       *verdict.Record
-		partial, strict bool
-		want            int
+		budget    string
+		run, base *verdict.Record
+		partial   bool
+		want      int
 	}{
 		"no counter is connected": {
 			budget: "limits: [{metric: decodes/msg, max: 0}]",
@@ -89,11 +89,6 @@ func TestWhatMustNotPass(t *testing.T) {
 			run:    goTest,
 			want:   verdict.ExitFailed,
 		},
-		"a time has no unit": {
-			budget: "limits: [{metric: time/op, max: 800}]",
-			run:    goTest, strict: true,
-			want: verdict.ExitFailed,
-		},
 		"only the base says that higher is better": {
 			budget: "limits: [{metric: hits/op, change: 0%}]",
 			run:    read("BenchmarkA 100 1 hits/op\n"),
@@ -139,7 +134,6 @@ func TestWhatMustNotPass(t *testing.T) {
 			budgets := mustParse(t, []byte(c.budget))
 			budgets[0].Partial = c.partial
 			report := Judge(budgets, *c.run, c.base)
-			report.Strict = c.strict
 			if got := report.ExitCode(); got != c.want {
 				t.Errorf("exit code %d, want %d: %+v", got, c.want, report.Entries())
 			}

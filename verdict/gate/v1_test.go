@@ -3,6 +3,7 @@ package gate
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,9 +62,9 @@ func TestVersion1Bounds(t *testing.T) {
 		if got := Judge(budgets, run, &base).Results; len(got) != 1 || got[0].Status != want {
 			t.Errorf("%s: %+v, want %s", limit, got, want)
 		}
-		_, needs := budgets[0].NeedsBase()
-		if code := Judge(budgets, run, nil).ExitCode(); needs != strings.Contains(limit, "change") || needs != (code == verdict.ExitUnusable) {
-			t.Errorf("%s: NeedsBase is %v, and the exit code without a base is %d", limit, needs, code)
+		needsBase := strings.Contains(limit, "change")
+		if code := Judge(budgets, run, nil).ExitCode(); needsBase != (code == verdict.ExitUnusable) {
+			t.Errorf("%s: the exit code without a base is %d", limit, code)
 		}
 	}
 }
@@ -71,20 +72,22 @@ func TestVersion1Bounds(t *testing.T) {
 func TestVersion1Conditions(t *testing.T) {
 	const count = "{metric: decodes/op, hard: {max: 2}}"
 	base, run := sixRuns(t, "x", 1000, 2), sixRuns(t, "y", 2000, 2)
-	for text, want := range map[string][2]int{ // exit codes without and with Strict
-		"limits: [" + count + "]": {0, 0},
-		"limits: [{metric: decodes/op, hard: {max: 2}, soft: {max: 1}}]":                     {0, 1},
-		"limits: [" + count + ", {metric: ns/op, change: {max: 0}}]":                         {0, 1},
-		"limits: [" + count + ", {metric: B/op, change: {max: 0}}]":                          {1, 1},
-		"settings: {goarch: arm64}\nlimits: [" + count + ", {metric: B/op, hard: {max: 0}}]": {0, 1},
-		"settings: {goarch: arm64}\nlimits: [{metric: B/op, hard: {max: 0}}]":                {4, 1},
-		"settings: {goarch: amd64}\nlimits: [{metric: B/op, hard: {max: 0}}]":                {1, 1},
+	for text, want := range map[string]struct {
+		exit   int
+		status Status // some result must have this status
+	}{
+		"limits: [" + count + "]": {0, Holds},
+		"limits: [{metric: decodes/op, hard: {max: 2}, soft: {max: 1}}]":                     {0, Warning},
+		"limits: [" + count + ", {metric: ns/op, change: {max: 0}}]":                         {0, Skipped},
+		"limits: [" + count + ", {metric: B/op, change: {max: 0}}]":                          {1, Failed},
+		"settings: {goarch: arm64}\nlimits: [" + count + ", {metric: B/op, hard: {max: 0}}]": {0, Skipped},
+		"settings: {goarch: arm64}\nlimits: [{metric: B/op, hard: {max: 0}}]":                {4, Skipped},
+		"settings: {goarch: amd64}\nlimits: [{metric: B/op, hard: {max: 0}}]":                {1, Failed},
 	} {
 		report := Judge(parseV1(t, text), run, &base)
-		lenient := report.ExitCode()
-		report.Strict = true
-		if got := [2]int{lenient, report.ExitCode()}; got != want {
-			t.Errorf("%s\nexit codes %v, want %v", text, got, want)
+		hasStatus := slices.ContainsFunc(report.Results, func(r Result) bool { return r.Status == want.status })
+		if report.ExitCode() != want.exit || !hasStatus {
+			t.Errorf("%s\nexit code %d with %+v, want %+v", text, report.ExitCode(), report.Results, want)
 		}
 	}
 }

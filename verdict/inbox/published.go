@@ -5,9 +5,6 @@ import (
 	"fmt"
 )
 
-// Source names the files from which the figures of [Published] were taken.
-const Source = "2026-10-28-preview1-run2.json, -run3.json and -sustained-local.md in docs/benchmarks of @nestarc/inbox 0.2.0"
-
 var (
 	//go:embed published/baseline.json
 	publishedBaseline []byte
@@ -17,6 +14,9 @@ var (
 
 // Published returns the results that were published for @nestarc/inbox, a transactional inbox for Node.js: two runs
 // of each benchmark. The sustained runs were published only as tables of rounded figures, so they have no samples.
+//
+// The figures are from 2026-10-28-preview1-run2.json, -run3.json and -sustained-local.md in docs/benchmarks of
+// @nestarc/inbox 0.2.0.
 func Published() Results {
 	baseline, err := Read(publishedBaseline)
 	if err != nil {
