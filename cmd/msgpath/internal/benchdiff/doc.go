@@ -7,8 +7,7 @@
 // [Run] first counts the operations of both builds, such as decodes and copies. The counts are exact, and take only
 // seconds. Run then times each series in rounds. A round starts one worker process (msgpath bench --worker) of each
 // build, lets the two run in alternating time slices on one CPU, and yields the ratio of their times. Package rounds
-// chooses the number of rounds from a pilot: a few preliminary rounds that measure the noise. If either build has no
-// worker mode, a round runs one build's benchmark to its end and then the other's.
+// chooses the number of rounds from a pilot: a few preliminary rounds that measure the noise.
 //
 // The program in ./power measures how often the comparison detects a slowdown, and how often it reports a false one.
 package benchdiff
