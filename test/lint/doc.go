@@ -4,7 +4,7 @@
 //   - sites.txt lists exactly the call sites that the source declares with counters.NewSite;
 //   - calls that count are guarded by counters.Enabled;
 //   - build tags and the links between documents are valid;
-//   - no tracked file outside testdata contains forbidden text.
+//   - no tracked file outside testdata contains forbidden text, such as a deprecation notice in hand-written Go.
 //
 // A tracked file is one that git would commit. Without git, as in an unpacked archive, every file counts as tracked
 // except those in the directories out and bin.
