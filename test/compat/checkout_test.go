@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/msgpath/msgpath/internal/testutil/releases"
 )
 
 const root = "../.."
@@ -20,6 +22,12 @@ func skipUnlessCompat(t *testing.T) {
 	if os.Getenv("MSGPATH_COMPAT_TESTS") == "" {
 		t.Skip("runs in make compat")
 	}
+}
+
+// lastRelease returns the commit of the newest release.
+func lastRelease() string {
+	all := releases.All()
+	return all[len(all)-1]
 }
 
 // filesAt returns the files of a commit.

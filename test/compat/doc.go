@@ -1,6 +1,6 @@
-// Package compat tests that nodes of this checkout gossip and sync with those of the last release. Package
-// test/compat/stored tests that the data of all releases still opens. "make compat" runs both; CONTRIBUTING.md says how
-// to add a release.
+// Package compat tests that the programs of the last release's manual compile against this checkout, and that nodes of
+// both gossip and sync with each other. Package test/compat/stored tests that the data of all releases still opens.
+// "make compat" runs both packages; CONTRIBUTING.md says how to add a release.
 //
 // wrapper_test.go keeps a wrapper of an archive.Backend that was written for an earlier release and must still work.
 //

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/testutil/releases"
 )
 
 // A node of the last release and one of this tree exchange the 1,500 messages of their shared topic,
@@ -42,7 +41,7 @@ func TestSyncWithLastRelease(t *testing.T) {
 func buildOldAndNew(t *testing.T, name string) [2]string {
 	t.Helper()
 	source := "test/compat/testdata/" + name
-	old := unpack(t, releaseFiles(t, releases.All()[len(releases.All())-1]))
+	old := unpack(t, releaseFiles(t, lastRelease()))
 	if err := os.CopyFS(filepath.Join(old, name), os.DirFS(filepath.Join(root, source))); err != nil {
 		t.Fatal(err)
 	}
