@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v4"
-
-	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // workflow is the part of a GitHub workflow that the test runs.
@@ -97,9 +95,6 @@ func (w workflow) run(t *testing.T, user shell, temp string, e event) (log strin
 // TestWorkflowSettings covers the steps that only GitHub can run.
 func TestWorkflowSettings(t *testing.T) {
 	w := readWorkflow(t)
-	if got := "go" + w.Env["GO_RELEASE"]; got != instrument.Newest {
-		t.Errorf("the workflow uses %s, and the newest tested release is %s", got, instrument.Newest)
-	}
 	saves := 0
 	for _, s := range w.Jobs["check"].Steps {
 		if action, _, _ := strings.Cut(s.Uses, "@"); action == "actions/cache" || action == "actions/cache/save" {

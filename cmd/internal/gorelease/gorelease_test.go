@@ -1,6 +1,10 @@
 package gorelease
 
-import "testing"
+import (
+	"os"
+	"regexp"
+	"testing"
+)
 
 func TestUntestedReleases(t *testing.T) {
 	for release, want := range map[string]bool{
@@ -10,5 +14,16 @@ func TestUntestedReleases(t *testing.T) {
 		if IsUntested(release) != want {
 			t.Errorf("%s: want %v", release, want)
 		}
+	}
+}
+
+func TestExampleWorkflowUsesLastTested(t *testing.T) {
+	workflow, err := os.ReadFile("../../../examples/github-actions/msgpath.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	setting := regexp.MustCompile(`GO_RELEASE: *"?([\d.]+)`).FindSubmatch(workflow)
+	if setting == nil || "go"+string(setting[1]) != LastTested {
+		t.Errorf("the workflow has %q, and the newest tested release is %s", setting, LastTested)
 	}
 }
