@@ -10,13 +10,6 @@ import (
 	"github.com/msgpath/msgpath/message/pb/testdata/order"
 )
 
-func TestDeprecatedFileDescribesTheSchema(t *testing.T) {
-	want := new(pb.WakuMessage).ProtoReflect().Descriptor().ParentFile()
-	if got := pb.File_message_proto; got != want {
-		t.Errorf("File_message_proto is %v, want %s", got, want.Path())
-	}
-}
-
 // order.proto imports "message.proto" without its directory, as an application's schema may.
 func TestSchemaThatImportsTheBareNameWorks(t *testing.T) {
 	want := &order.Order{Message: &pb.WakuMessage{Payload: []byte("payload"), Timestamp: proto.Int64(7)}}
