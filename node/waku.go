@@ -33,12 +33,6 @@ func (n *Node) Waku() *WakuOptions {
 	return &w
 }
 
-// Store returns the server of Waku's store protocol, nil if the node has none.
-func (n *Node) Store() *store.Server { return n.waku.store }
-
-// LightPush returns the server that publishes for light clients, nil if the node has none.
-func (n *Node) LightPush() *lightpush.Server { return n.waku.lightPush }
-
 // FilterClient returns the client with which this node subscribes to other nodes' filter servers, or nil if the node is
 // in no Waku network. The messages that those servers push go to WakuOptions.Pushed.
 func (n *Node) FilterClient() *filter.Client { return n.waku.filterClient }
