@@ -65,7 +65,7 @@ func TestResentIsNotSkipped(t *testing.T) {
 	merchant.expectEffects(t, "message 1", "message 2")
 }
 
-// fsyncBackend is a backend with an Fsync method, which fails while broken is set.
+// fsyncBackend is a backend whose Fsync fails while broken is set.
 type fsyncBackend struct {
 	archive.Backend
 	broken *atomic.Bool
@@ -78,7 +78,7 @@ func (d fsyncBackend) Fsync(context.Context) error {
 	return nil
 }
 
-// A message is confirmed only if Fsync succeeds, even if the backend is behind a wrapper without that method.
+// A message is confirmed only if Fsync succeeds, even if the backend is behind a wrapper.
 func TestConfirmNeedsFsync(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
@@ -93,22 +93,4 @@ func TestConfirmNeedsFsync(t *testing.T) {
 			t.Errorf("with fsync failing %v: got %v, %v, %v", broken.Load(), stored, held, err)
 		}
 	}
-}
-
-// basicBackend hides every optional method of a backend.
-type basicBackend interface{ archive.Backend }
-
-// A node whose backend has no Fsync still confirms messages, and logs that Fsync is missing.
-func TestBackendWithoutFsync(t *testing.T) {
-	t.Parallel()
-	var log logBuffer
-	o := withRows(nil, shard0)
-	o.Logger = log.logger()
-	o.Backend = func(context.Context) (archive.Backend, error) {
-		return struct{ basicBackend }{archive.NewMemory()}, nil
-	}
-	if stored, held, err := resendTo(t, run(t, o), oldRows(0, 1, shard0)[0]); !stored || !held {
-		t.Errorf("got %v, %v, %v, want a confirmation", stored, held, err)
-	}
-	log.await(t, "archive backend has no Fsync")
 }

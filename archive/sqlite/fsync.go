@@ -5,16 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/msgpath/msgpath/archive"
 )
-
-var _ interface {
-	archive.Fsyncer
-	archive.Checkpointer
-	archive.ReadyReporter
-	archive.Checker
-} = (*Database)(nil)
 
 // Fsync returns when all messages that were inserted before the call are on the disk. Unlike Checkpoint it
 // blocks no insert, and concurrent calls share the work. It does nothing for a database in memory.

@@ -2,9 +2,11 @@ package sqlite
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/msgpath/msgpath/archive"
@@ -42,6 +44,25 @@ func TestLossOfUnsyncedSegment(t *testing.T) {
 			}
 			requireUsable(t, name, rows[:c.kept])
 		})
+	}
+}
+
+func TestOpenLogsLostMessagesOnce(t *testing.T) {
+	dir := t.TempDir()
+	before, name := nameIn(dir, 1), nameIn(dir, 2)
+	mustInsert(t, openFile(t, segmented, before), tinyRows(6)) // the last two payloads are in segment 1
+	copyFiles(t, before, name)
+	must(t, os.Remove(filepath.Join(PayloadDir(name), "00000001")))
+
+	var logged strings.Builder
+	o := segmented
+	o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	for range 2 {
+		must(t, openFile(t, o, name).Close())
+	}
+	const warning = `level=WARN msg="archive lost messages to a loss of power"`
+	if got := logged.String(); strings.Count(got, warning) != 1 || !strings.Contains(got, warning+" messages=2\n") {
+		t.Errorf("got the log %q, want one warning about 2 messages", got)
 	}
 }
 
