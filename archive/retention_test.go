@@ -13,7 +13,6 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
-	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -281,11 +280,13 @@ type miscounted struct {
 	corrected atomic.Bool
 }
 
+func (m *miscounted) Recount(context.Context) error {
+	time.Sleep(time.Minute)
+	m.corrected.Store(true)
+	return nil
+}
+
 func (m *miscounted) Size(ctx context.Context) (archive.Size, error) {
-	if upkeep.RecountAsked(ctx) {
-		time.Sleep(time.Minute)
-		m.corrected.Store(true)
-	}
 	size, err := m.Backend.Size(ctx)
 	if !m.corrected.Load() {
 		size.Bytes += 1 << 30
@@ -308,6 +309,19 @@ func TestRecountDelaysOnlyDeletions(t *testing.T) {
 			t.Errorf("after the recount, %d of 30 are deleted", s.Pruned)
 		}
 	})
+}
+
+type panickingRecounter struct{ archive.Backend }
+
+func (panickingRecounter) Recount(context.Context) error { panic("in the recount") }
+
+func TestPanicInRecountFailsPrune(t *testing.T) {
+	o := archive.Options{Retention: archive.Retention{Count: 1}, Logger: slog.New(slog.DiscardHandler)}
+	a := newArchive(t, panickingRecounter{archive.NewMemory()}, o)
+	defer closeArchive(t, a)
+	if err := a.Prune(t.Context()); err == nil || !strings.Contains(err.Error(), "in the recount") {
+		t.Errorf("got the error %v, want the panic", err)
+	}
 }
 
 // After a restart, a full archive's Restore must refuse older messages even while the backend is recounting its rows.

@@ -13,7 +13,6 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
 // databases has a function for each SQL driver that creates an empty database. name is for Options.Archive, and source
@@ -73,6 +72,34 @@ func TestRetentionAfterSQL(t *testing.T) {
 	}
 }
 
+func TestReadOnlyArchiveIsNotRecounted(t *testing.T) {
+	for driver, create := range databases {
+		t.Run(driver, func(t *testing.T) {
+			name, source := create(t)
+			n := run(t, Options{Archive: name})
+			archiveOnly(t, n, numbered(0))
+			n.stop(t)
+			execute(t, driver, source, "DELETE FROM messages")
+
+			open, err := parseArchive(Options{Archive: name, SQLite: sqlite.Options{ReadOnly: true}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			backend, err := open(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer backend.Close()
+			if err := backend.Recount(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if size, err := backend.Size(t.Context()); err != nil || size.Messages != 1 {
+				t.Errorf("got %d messages and the error %v, want the uncorrected total of 1", size.Messages, err)
+			}
+		})
+	}
+}
+
 // BenchmarkRecount times a recount of a million rows of 100 bytes. Run it with -benchtime=3x.
 func BenchmarkRecount(b *testing.B) {
 	testutil.Slow(b)
@@ -106,7 +133,10 @@ func BenchmarkRecount(b *testing.B) {
 						held--
 						b.StartTimer()
 					}
-					if size, err := backend.Size(upkeep.AskRecount(b.Context())); err != nil || size.Messages != held {
+					if err := backend.Recount(b.Context()); err != nil {
+						b.Fatal(err)
+					}
+					if size, err := backend.Size(b.Context()); err != nil || size.Messages != held {
 						b.Fatalf("counted %d of %d: %v", size.Messages, held, err)
 					}
 				}

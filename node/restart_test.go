@@ -13,7 +13,6 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
-	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
@@ -27,11 +26,9 @@ type reusableBackend struct {
 
 func (l reusableBackend) open(context.Context) (archive.Backend, error) { return l, nil }
 
-func (l reusableBackend) Size(ctx context.Context) (archive.Size, error) {
-	if upkeep.RecountAsked(ctx) {
-		time.Sleep(l.recountTime)
-	}
-	return l.Backend.Size(ctx)
+func (l reusableBackend) Recount(context.Context) error {
+	time.Sleep(l.recountTime)
+	return nil
 }
 
 func (reusableBackend) Close() error { return nil }

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -18,6 +19,17 @@ const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enab
 	bytes = bytes + (SELECT coalesce(sum(` + rowSizeSQL + `), 0) FROM messages) - noted.size
 	FROM noted, held WHERE shard = 0 AND held.n <> noted.n;
 	COMMIT`
+
+// Recount implements archive.Backend. It does nothing with Options.ReadOnly.
+func (d *Database) Recount(ctx context.Context) error {
+	if d.options.ReadOnly {
+		return nil
+	}
+	if err := d.recount(ctx); err != nil {
+		return fmt.Errorf("postgres: count the messages: %w", err)
+	}
+	return nil
+}
 
 // recount corrects the archive's size if another program has deleted or added rows. The count has no time limit,
 // so it runs on a connection of its own, concurrently with inserts and queries. Close interrupts the count.

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"errors"
+	"fmt"
 )
 
 // driftSQL returns the number of rows minus the number of messages recorded in the table segments. That table has the
@@ -20,12 +21,20 @@ const correctionsSQL = `SELECT number, sum(n), sum(size) FROM (
 const addCorrectionSQL = `INSERT INTO segments SELECT ?1, ?2, ?3, 0 WHERE ?1 = 0 OR ?1 IN (SELECT number FROM segments)
 	ON CONFLICT (number) DO UPDATE SET messages = messages + ?2, bytes = bytes + ?3`
 
+// Recount implements archive.Backend. It does nothing with Options.ReadOnly, or for a database in memory.
+func (d *Database) Recount(ctx context.Context) error {
+	if d.options.ReadOnly || d.file == Memory {
+		return nil
+	}
+	if err := d.recount(ctx); err != nil {
+		return fmt.Errorf("sqlite: count the messages: %w", err)
+	}
+	return nil
+}
+
 // recount corrects the totals in the table segments if another program has deleted or added rows. It reads the rows
 // without the write lock, so inserts go on. The next Delete or Open removes the files of segments that became empty.
 func (d *Database) recount(ctx context.Context) error {
-	if d.file == Memory {
-		return nil
-	}
 	var corrections []segmentChange
 	err := d.runInterruptible(ctx, func(ctx context.Context) (err error) {
 		corrections, err = d.findCorrections(ctx)

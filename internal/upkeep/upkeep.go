@@ -1,10 +1,8 @@
-// Package upkeep passes two requests to an archive's backend in a context, so that they get through every wrapper
-// of the backend.
+// Package upkeep passes a request to an archive's backend in a context, so that it gets through every wrapper of the
+// backend.
 //
 // [Mark] flags a read as upkeep, which means that inserts are waiting for it. Such reads serve retention, repair and a
 // node's check of a duplicate. A backend must not queue them behind the queries of clients.
-//
-// [AskRecount] asks a backend to recount its rows. The archive's retention does that once after the archive starts.
 package upkeep
 
 import "context"
@@ -18,14 +16,3 @@ func Mark(ctx context.Context) context.Context {
 
 // Marked reports whether ctx comes from Mark.
 func Marked(ctx context.Context) bool { return ctx.Value(upkeepKey{}) != nil }
-
-type recountKey struct{}
-
-// AskRecount returns a copy of ctx that makes a backend's Size method first recount its rows, and correct the running
-// total that it has stored. Inserts continue during the recount.
-func AskRecount(ctx context.Context) context.Context {
-	return context.WithValue(ctx, recountKey{}, recountKey{})
-}
-
-// RecountAsked reports whether ctx comes from AskRecount.
-func RecountAsked(ctx context.Context) bool { return ctx.Value(recountKey{}) != nil }

@@ -108,6 +108,7 @@ func (r *callRecorder) record(method string) error {
 
 func (r *callRecorder) Shared() bool                     { return r.shared }
 func (r *callRecorder) Checkpoint(context.Context) error { return r.record("Checkpoint") }
+func (r *callRecorder) Recount(context.Context) error    { return r.record("Recount") }
 func (r *callRecorder) Ready() error                     { return r.record("Ready") }
 
 func (r *callRecorder) Join(context.Context, message.Algorithm, archive.Retention) error {
@@ -138,7 +139,8 @@ func TestWrapperKeepsMethodsOfItsBackend(t *testing.T) {
 			if err := errors.Join(a.Prune(t.Context()), a.Checkpoint(t.Context()), a.Ready()); err != nil {
 				t.Fatal(err)
 			}
-			for method, want := range map[string]bool{"Checkpoint": true, "Ready": true, "MayPrune": true, "Join": shared} {
+			wantCalled := map[string]bool{"Checkpoint": true, "Ready": true, "Recount": true, "MayPrune": true, "Join": shared}
+			for method, want := range wantCalled {
 				if _, got := inner.called.Load(method); got != want {
 					t.Errorf("%s was called: %v, want %v", method, got, want)
 				}
