@@ -14,14 +14,11 @@ import (
 )
 
 // Database keeps receipts and work in the tables delivery_* of an SQLite database. It implements
-// delivery.Database[*sql.Tx] with the methods of [nodriver.Database].
-type Database struct{ *database }
-
-// database is an alias that keeps the embedded field of Database unexported.
-type database = nodriver.Database
+// delivery.Database[*sql.Tx].
+type Database = nodriver.Database
 
 // New returns a Database on db, which the application closes. All Databases on the same db take turns to write.
-func New(db *sql.DB) *Database { return &Database{nodriver.New(db)} }
+func New(db *sql.DB) *Database { return nodriver.New(db) }
 
 // Open opens an application's database file, which is created if it does not exist. Commits on its connections
 // are durable, and transactions wait for the write lock when they begin.
