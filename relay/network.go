@@ -47,7 +47,7 @@ var networks = [...]rules{
 		hasFeature:       hasFeature,
 		meshParams:       meshParams,
 		seenStrategy:     timecache.Strategy_LastSeen,
-		maxTopicsPerPeer: maxPeerTopics,
+		maxTopicsPerPeer: MaxPeerTopics,
 	},
 	NetworkWaku: {
 		name:       "waku",
@@ -57,7 +57,7 @@ var networks = [...]rules{
 		// With LastSeen, repeated attempts to publish the same bytes on another topic would keep their id in the seen
 		// cache for ever.
 		seenStrategy:     timecache.Strategy_FirstSeen,
-		maxTopicsPerPeer: maxPeerTopics + 1024, // a Waku cluster has up to 1024 shards, each a topic
+		maxTopicsPerPeer: MaxPeerTopics + 1024, // a Waku cluster has up to 1024 shards, each a topic
 		catchUpWindow:    3 * time.Second,      // as long as gossipsub repeats an announcement
 
 		idOmitsTopic: true, scoresPeers: true, peersDropBursts: true, limitsRPCs: true,

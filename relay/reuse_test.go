@@ -120,9 +120,9 @@ func TestCheckSharingDoesNotModifyOptions(t *testing.T) {
 
 // The filter must not modify its input, which is part of gossipsub's RPC.
 func TestSubscriptionFilterDoesNotModifyItsInput(t *testing.T) {
-	subs := subOpts(true, strings.Repeat("x", maxTopicLength+1), topicA)
+	subs := subOpts(true, strings.Repeat("x", MaxTopicBytes+1), topicA)
 	want := slices.Clone(subs)
-	allowed, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).
+	allowed, err := newSubscriptionFilter(MaxPeerTopics, slog.New(slog.DiscardHandler)).
 		FilterIncomingSubscriptions("peer", subs)
 	if err != nil || len(allowed) != 1 {
 		t.Fatalf("%d topics passed, want 1: %v", len(allowed), err)

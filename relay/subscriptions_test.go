@@ -22,7 +22,7 @@ func subOpts(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpts) {
 }
 
 func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
-	filter := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
+	filter := newSubscriptionFilter(MaxPeerTopics, slog.New(slog.DiscardHandler))
 	pass := func(p peer.ID, subs []*pubsubpb.RPC_SubOpts) int {
 		t.Helper()
 		allowed, err := filter.FilterIncomingSubscriptions(p, subs)
@@ -32,11 +32,11 @@ func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
 		return len(allowed)
 	}
 	var many []string
-	for i := range 10 * maxPeerTopics {
+	for i := range 10 * MaxPeerTopics {
 		many = append(many, fmt.Sprint("t", i))
 	}
-	if n := pass("greedy", subOpts(true, many...)); n != maxPeerTopics {
-		t.Errorf("%d topics passed, want %d", n, maxPeerTopics)
+	if n := pass("greedy", subOpts(true, many...)); n != MaxPeerTopics {
+		t.Errorf("%d topics passed, want %d", n, MaxPeerTopics)
 	}
 	if n := pass("greedy", subOpts(true, "t0", "one more")); n != 1 {
 		t.Errorf("%d passed of one known and one too many, want the known one", n)
@@ -47,7 +47,7 @@ func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
 	if n := pass("greedy", subOpts(true, "one more", "two more")); n != 1 {
 		t.Errorf("%d passed after one leave, want 1", n)
 	}
-	if n := pass("modest", subOpts(true, "t0", strings.Repeat("x", maxTopicLength+1))); n != 1 {
+	if n := pass("modest", subOpts(true, "t0", strings.Repeat("x", MaxTopicBytes+1))); n != 1 {
 		t.Errorf("%d of a short and an overlong topic passed, want 1", n)
 	}
 	for i := range 3 * maxTrackedPeers {
@@ -67,18 +67,18 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		return m.HeapAlloc
 	}
 	const peers = 100
-	filter := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
+	filter := newSubscriptionFilter(MaxPeerTopics, slog.New(slog.DiscardHandler))
 	before := heap()
 	for p := range peers {
 		var long []string
-		for i := range maxPeerTopics {
-			long = append(long, fmt.Sprintf("%d %0*d", p, maxTopicLength-10, i))
+		for i := range MaxPeerTopics {
+			long = append(long, fmt.Sprintf("%d %0*d", p, MaxTopicBytes-10, i))
 		}
 		if _, err := filter.FilterIncomingSubscriptions(peer.ID(fmt.Sprint(p)), subOpts(true, long...)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if each := (int64(heap()) - int64(before)) / peers; each > maxPeerTopics*maxTopicLength/2 { // half the size of the topic names
+	if each := (int64(heap()) - int64(before)) / peers; each > MaxPeerTopics*MaxTopicBytes/2 { // half the size of the topic names
 		t.Errorf("%d bytes stay of each peer", each)
 	}
 	runtime.KeepAlive(filter)
@@ -97,7 +97,7 @@ func TestTopicLimitIsPerStream(t *testing.T) {
 		log := make(p2ptest.Log, 10)
 		n := start(t, Options{Logger: slog.New(log)})
 		l := listen(t, n)
-		l.write(&pubsubpb.RPC{Subscriptions: subOpts(true, append(numberedTopics(maxPeerTopics), topicA)...)})
+		l.write(&pubsubpb.RPC{Subscriptions: subOpts(true, append(numberedTopics(MaxPeerTopics), topicA)...)})
 		log.Await(t, "topic of a peer ignored")
 		if peers := n.Peers(topicA); len(peers) > 0 {
 			t.Fatalf("a topic beyond the limit has the subscribers %v", peers)
@@ -110,11 +110,11 @@ func TestTopicLimitIsPerStream(t *testing.T) {
 // A node joins topics that are too long or too many for its peers, but logs a warning.
 func TestTopicsThatPeersIgnore(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		longest := strings.Repeat("x", maxTopicLength)
+		longest := strings.Repeat("x", MaxTopicBytes)
 		for want, topics := range [][]string{
-			append(numberedTopics(maxPeerTopics-1), longest),
+			append(numberedTopics(MaxPeerTopics-1), longest),
 			{longest + "x"},
-			append(numberedTopics(maxPeerTopics+1), longest+"x"),
+			append(numberedTopics(MaxPeerTopics+1), longest+"x"),
 		} {
 			warned := logCounter{"peers ignore", new(count)}
 			if start(t, Options{Topics: topics, Logger: slog.New(warned)}); warned.load() != want {
