@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/sqlite"
@@ -110,6 +111,13 @@ func (d *discard) Size(context.Context) (archive.Size, error) {
 	return archive.Size{Messages: int64(len(d.keys))}, nil
 }
 
-func (d *discard) Fsync(context.Context) error { return nil }
+func (d *discard) Close() error                                    { return nil }
+func (d *discard) Fsync(context.Context) error                     { return nil }
+func (d *discard) Checkpoint(context.Context) error                { return nil }
+func (d *discard) Ready() error                                    { return nil }
+func (d *discard) Check(context.Context) ([]string, error)         { return nil, nil }
+func (d *discard) Recount(context.Context) error                   { return nil }
+func (d *discard) Shared() bool                                    { return false }
+func (d *discard) MayPrune(context.Context) (time.Duration, error) { return 0, nil }
 
-func (d *discard) Close() error { return nil }
+func (d *discard) Join(context.Context, message.Algorithm, archive.Retention) error { return nil }

@@ -5,7 +5,6 @@ import (
 	"iter"
 
 	"github.com/msgpath/msgpath/archive/sqlite"
-	"github.com/msgpath/msgpath/internal/sqlitepage"
 )
 
 // Parts of the estimate of a run's memory, in bytes.
@@ -75,5 +74,5 @@ func archivePages(payloads iter.Seq2[int, int]) int {
 			bytes += messages * size * 3 / 2
 		}
 	}
-	return bytes/sqlitepage.MemoryBytes + fixedPages
+	return bytes/sqlite.MemoryPageBytes + fixedPages
 }
