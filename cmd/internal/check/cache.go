@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/cmd/internal/check/change"
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/change/changetest"
+	"github.com/msgpath/msgpath/cmd/internal/check/change/changetest"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/gotree"
 )

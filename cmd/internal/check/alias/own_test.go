@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/cmd/internal/check/change"
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
@@ -19,7 +19,7 @@ func TestOwnZeroCopyPath(t *testing.T) {
 	t.Setenv("GOFLAGS", "-timeout=10m")
 	t.Setenv("MSGPATH_SLOW_TESTS", "")
 	t.Setenv("MSGPATH_LONG_TESTS", "")
-	head, err := gotree.Open(t.Context(), gotree.Options{Dir: "../../..", Patterns: []string{"./message", "./relay"}})
+	head, err := gotree.Open(t.Context(), gotree.Options{Dir: "../../../..", Patterns: []string{"./message", "./relay"}})
 	if err != nil {
 		t.Fatal(err)
 	}

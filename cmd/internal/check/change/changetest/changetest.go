@@ -9,7 +9,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/cmd/internal/check/change"
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
