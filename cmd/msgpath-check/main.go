@@ -13,10 +13,10 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/internal/check"
+	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/cmd/internal/usage"
 	"github.com/msgpath/msgpath/cmd/internal/version"
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // Exit codes that do not come from a verdict.

@@ -13,8 +13,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
 )

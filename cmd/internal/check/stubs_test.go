@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 )
 
 func TestStubsReplaceOnlyWhatHasErrors(t *testing.T) {

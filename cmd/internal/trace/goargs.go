@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/internal/gorelease"
-	"github.com/msgpath/msgpath/internal/trace/instrument"
+	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 )
 
 // A goCommand holds the parsed arguments of the go command.

@@ -11,10 +11,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/evidence/accept"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/textfile"
-	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // SettingsFile is the name of the file in a project's repository that holds its [Settings].

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 const markedArchive = `-- f.go --

@@ -5,9 +5,9 @@ import (
 	"go/doc"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/lists"
-	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
 // A suite lists the cases that a test binary can run: its top-level tests and benchmarks. The names come from the

@@ -7,9 +7,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/lockedfile"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // TestDeps is the package that every test binary imports besides testing.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	kinds "github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
 	"github.com/msgpath/msgpath/internal/trace/shell"

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
 )

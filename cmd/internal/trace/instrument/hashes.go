@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 

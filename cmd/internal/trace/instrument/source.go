@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 )
 
 // A source is one Go file of the package, with the insertions that have been made into it.
