@@ -16,10 +16,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"github.com/msgpath/msgpath/cmd/internal/scripttest"
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/cmd/internal/trace/tracetest"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 )
 
 // TestCheckCommand runs testdata/check. Each script begins in a small module without a repository.

@@ -12,12 +12,12 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/msgpath/msgpath/cmd/internal/scripttest"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 )
 
 // TestDelivery runs testdata/delivery.txtar on each kind of database.

@@ -18,11 +18,11 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/cmd/internal/gorelease"
+	"github.com/msgpath/msgpath/cmd/internal/scripttest"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 	"github.com/msgpath/msgpath/message/pb"
 )
 

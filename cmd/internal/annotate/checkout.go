@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 )
 
 // location is a line of a file, whose name is relative to the repository.

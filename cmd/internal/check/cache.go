@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/check/change"
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 )
 
 // maxUnusedAge is how long an unused trace stays in the cache.

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/rounds"
 	"github.com/msgpath/msgpath/internal/evidence/format"
-	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 

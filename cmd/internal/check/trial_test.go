@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 )
 
 func TestRenamedBenchmark(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/cmd/internal/check/change/changetest"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 func TestFewerCopiesMustShowInAllRuns(t *testing.T) {

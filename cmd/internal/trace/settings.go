@@ -11,9 +11,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/evidence/accept"
-	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/textfile"
 )
 

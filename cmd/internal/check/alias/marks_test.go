@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/command"
-	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/cmd/internal/check/change"
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 )
 
 // msgpath's zerocopy path shares one buffer among all consumers of a message. The aliasing check compares it with

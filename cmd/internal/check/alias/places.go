@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/internal/evidence"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // withoutNeededSharing finds the copies that the change has removed because the program needs to share the bytes, as

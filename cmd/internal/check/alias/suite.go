@@ -5,8 +5,8 @@ import (
 	"go/doc"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
-	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/lists"
 )
 

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // injected has the source of package fence, and the file that replaces fence/host_linux.go in a test binary.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/internal/evidence"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // Alters reports whether the tests of a package can behave differently in the base and the working tree. That is so

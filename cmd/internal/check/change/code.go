@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // Code holds either the non-test Go files or the test files of a package, from the base or from the working tree.

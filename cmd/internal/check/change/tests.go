@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // EditsTests reports whether the test files of a package, or the files that they embed, have changed.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/tools/go/ssa"
 
 	"github.com/msgpath/msgpath/cmd/internal/check/change"
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 )
 
 // A version is an edited function as it is on one side of the change: in the base or in the working tree.

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/cmd/internal/commits"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/internal/command"
-	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // Uncommitted describes the changes in the working tree, which a comparison of two commits does not measure.

@@ -17,10 +17,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/msgpath/msgpath/cmd/internal/redact"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/delivery/sqlite"
-	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/node"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/msgpath/msgpath/cmd/internal/check/change"
-	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 )
 
 // Of writes a working tree and its base (the tree before the change) from one txtar archive, and compares them. As in
