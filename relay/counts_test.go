@@ -17,7 +17,7 @@ import (
 
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"

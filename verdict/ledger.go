@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // ShortLine shortens a source position to its last directory, file and line, such as relay/validate.go:86. It

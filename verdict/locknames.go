@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/judge/format"
 )
 
 // These patterns match the scenarios and paths that a lock file escapes with a leading backslash. Without it, the

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/judge/format"
 )
 
 // nodeOfSchema2 is a node with its counts for a whole run, nil where it did not count.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/perf/benchmath"
 
-	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/judge/outcome"
 )
 
 // A Ratio is a metric of one series divided by the same metric of another. The runs of the two series are interleaved,

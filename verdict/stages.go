@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // forks is a set of forks. A fork is a point at which the call stacks that lead to one source line diverge. In this

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 )
 
 // countChains makes the facts of a trace of format 1, with their source lines, of its chains.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/internal/abridge"
-	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/judge/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )

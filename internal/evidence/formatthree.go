@@ -3,7 +3,7 @@ package evidence
 import (
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/judge/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 

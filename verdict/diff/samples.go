@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence"
-	"github.com/msgpath/msgpath/internal/evidence/outcome"
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/outcome"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/internal/evidence"
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/abridge"
-	"github.com/msgpath/msgpath/internal/evidence/format"
-	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/judge/format"
+	"github.com/msgpath/msgpath/internal/judge/outcome"
 	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"

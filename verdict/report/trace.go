@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/abridge"
-	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/event"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/accept"
+	"github.com/msgpath/msgpath/internal/judge/accept"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 

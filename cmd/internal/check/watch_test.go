@@ -6,7 +6,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/check/change/changetest"
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 func TestFewerCopiesMustShowInAllRuns(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/aclements/go-moremath/stats"
 
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 )
 
 // A series is one benchmark that is compared. A pair is one run of it before a change and one after, and a round has

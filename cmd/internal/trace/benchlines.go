@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/event"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
-	"github.com/msgpath/msgpath/internal/evidence/accept"
+	"github.com/msgpath/msgpath/internal/judge/accept"
 	"github.com/msgpath/msgpath/internal/textfile"
 )
 

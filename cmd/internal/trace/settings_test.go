@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/msgpath/msgpath/internal/evidence/accept"
+	"github.com/msgpath/msgpath/internal/judge/accept"
 )
 
 func TestParseSettings(t *testing.T) {

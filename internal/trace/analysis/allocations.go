@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/event"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 )
 
 // setSteadyAllocations sets Steady and SteadyBytes of the run's allocation chains. Steady allocations are those that

@@ -6,7 +6,7 @@
 // the files v1*.go read such traces.
 //
 // This package gives no verdict: package verdict turns a [Trace] into a record. The thresholds for start-up work and
-// steady allocations, both described below, are in package internal/evidence/rule.
+// steady allocations, both described below, are in package internal/judge/rule.
 //
 // A chain ([Chain]) is one call stack with the totals of its events. Own code is that of the main module and of
 // modules in local directories. A cost is an allocation or a system call. A window is a period whose events the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 )
 
 // estimateMessages estimates the number of messages in a run that has neither a benchmark nor --per, or returns 0.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // findings collects the redundant work of one run.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 

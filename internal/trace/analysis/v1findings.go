@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // v1Finding is a finding about the buffers of one family.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/judge/format"
 )
 
 // fewBuffers is the number of distinct buffers under which a family is the work of a start or

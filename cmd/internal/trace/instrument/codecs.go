@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	kinds "github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // codecNames maps patterns of function names to the kind of work that such a name suggests.

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	kinds "github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // A form says how to interpret an expression: as bytes, as their number, or as an offset.

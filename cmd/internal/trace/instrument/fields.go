@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	kinds "github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // noteSingleFieldReads finds functions that decode into a local variable and then read only one of its fields, so

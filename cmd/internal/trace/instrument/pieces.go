@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
-	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	kinds "github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/cmd/internal/rounds"
-	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/interleave"
+	"github.com/msgpath/msgpath/internal/judge/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/command"
-	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/judge/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -3,7 +3,7 @@ package rule
 import (
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 func TestAreRepeats(t *testing.T) {

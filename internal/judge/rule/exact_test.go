@@ -3,7 +3,7 @@ package rule
 import (
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/judge/format"
 )
 
 func TestCountTolerance(t *testing.T) {

@@ -3,7 +3,7 @@ package rule
 import (
 	"math"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // Tolerances of allocations, traced or sampled, and of system calls.

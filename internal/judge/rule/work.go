@@ -3,7 +3,7 @@ package rule
 import (
 	"math"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // An Amount is the count and the bytes of one kind of event in a trace, per message.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // RunsPerSide is how often msgpath check traces a benchmark before and after a change if the first traces differ.

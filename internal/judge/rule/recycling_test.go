@@ -3,7 +3,7 @@ package rule
 import (
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/judge/event"
 )
 
 // withMisses returns a run with 100.3 allocations per message, plus misses by a pool that had no free object.
