@@ -45,7 +45,7 @@ func TestMakeCheckIncludesMakeRace(t *testing.T) {
 	s := stub(t, "go", "")
 	_, race, _ := s.run(t, ".ci/test race")
 	_, check, _ := s.run(t, ".ci/test", "MSGPATH_SLOW_TESTS=1")
-	inCheck := strings.NewReplacer("-p=4", "-p=2", "module/imported", "./cmd/relaynode ./internal/interleave module/imported")
+	inCheck := strings.NewReplacer("-p=4", "-p=2", "module/imported", "./cmd/relaynode ./bench/interleave module/imported")
 	if want := inCheck.Replace(race[0]); !slices.Contains(check, want) {
 		t.Errorf("make check lacks the pass\n%s\nIt has:\n%s", want, strings.Join(check, "\n"))
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/msgpath/msgpath/bench/interleave"
 	"github.com/msgpath/msgpath/cmd/internal/rounds"
-	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/internal/judge/format"
 	"github.com/msgpath/msgpath/verdict"
 )

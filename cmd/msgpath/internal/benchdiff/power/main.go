@@ -26,10 +26,10 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/bench/interleave"
 	"github.com/msgpath/msgpath/cmd/internal/rounds"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
