@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 

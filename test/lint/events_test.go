@@ -12,7 +12,7 @@ import (
 )
 
 // verdictDirs are the directories whose code turns a record into a verdict.
-var verdictDirs = []string{"verdict/", "internal/evidence/", "internal/trace/analysis/", "cmd/internal/check/", "cmd/msgpath/internal/selftest/"}
+var verdictDirs = []string{"verdict/", "verdict/evidence/", "internal/trace/analysis/", "cmd/internal/check/", "cmd/msgpath/internal/selftest/"}
 
 // Code must not compare an event's name with a literal, so that all facts about events stay in package event's table.
 func TestEventsAreNotComparedAsStrings(t *testing.T) {

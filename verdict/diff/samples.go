@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
 	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // values returns the value of metric in each run of p.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // A Scope is the code that a change has edited. A comparison that has a Scope writes shorter notes, without details

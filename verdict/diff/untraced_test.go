@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // unseenByBenchmem returns a record whose traces allocate at stacks, while its untraced -benchmem runs

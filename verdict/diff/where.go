@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // describePlaces says in which benchmarks, or on which paths (code variants), scenarios and nodes the changes show.

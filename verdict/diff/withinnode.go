@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // A move is work of one kind, such as decodes, that has moved from some call sites of a node to other call sites of the

@@ -8,10 +8,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/judge/rule"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // Traced records the work per message, that is the count and bytes of one kind of event, in an earlier trace.

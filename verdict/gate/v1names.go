@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/perf/benchunit"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // v1Metrics maps the metric names of version 1 to the current ones.

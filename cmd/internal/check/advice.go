@@ -6,11 +6,11 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace"
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // noteHowToAcceptRises adds a note on how to accept a rise, if any of causes is a rise in work per message.

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
+	"github.com/msgpath/msgpath/verdict/evidence"
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/trace/shell"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // An event is one line that package fence has written from inside a test binary. The function report in that package

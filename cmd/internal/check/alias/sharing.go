@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
-	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // withoutNeededSharing finds the copies that the change has removed because the program needs to share the bytes, as

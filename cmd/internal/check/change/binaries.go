@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
-	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 // Alters reports whether the tests of a package can behave differently in the base and the working tree. That is so

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/evidence"
 )
 
 func TestRequireRefusesInvalidRuns(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence/link"
 	"github.com/msgpath/msgpath/internal/judge/format"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/internal/link"
 )
 
 // SettingDiffers reports whether a and b have different values of the setting name. If both are CSVs and only one has
