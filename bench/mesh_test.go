@@ -13,9 +13,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/test/locktest"
 	"github.com/msgpath/msgpath/verdict"
 )
 

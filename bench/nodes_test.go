@@ -14,11 +14,11 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/test/locktest"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/test/locktest"
 )
 
 // Concurrent calls of Publish, Join and Leave lose no published message (logos-messaging/logos-delivery-go#1070).

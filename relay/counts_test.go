@@ -18,10 +18,10 @@ import (
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/judge/event"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/test/locktest"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -13,10 +13,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/test/locktest"
 )
 
 // secondDigest computes the second half of a gossip id from its documented layout, independently of GossipID.

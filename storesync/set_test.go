@@ -11,10 +11,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/storesync/negentropy"
+	"github.com/msgpath/msgpath/test/locktest"
 )
 
 func key(timestamp int64, n int) message.Key {
