@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 // maxExtraHoles is how many more holes a Delete may punch than it has deleted payloads. Each hole

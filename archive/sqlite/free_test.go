@@ -12,7 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 func skipWithoutHoles(t *testing.T) {

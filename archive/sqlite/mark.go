@@ -12,7 +12,7 @@ import (
 	"math/rand/v2"
 	"net/url"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 // SQLite applies any write-ahead log ("log") that lies beside a database file, and a log that was written for another

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 // An archive consists of several files, which cannot be replaced atomically. So a restore moves the former

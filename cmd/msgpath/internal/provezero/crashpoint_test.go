@@ -19,7 +19,7 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The generic functions of package delivery are compiled where they are used, here in examples/orders.
-	pkgs := []string{module + "archive", module + "archive/segments", module + "relay", module + "examples/orders"}
+	pkgs := []string{module + "archive", module + "archive/sqlite/internal/segments", module + "relay", module + "examples/orders"}
 	sources, err := g.load(t.Context(), build{}, packages.NeedName|packages.NeedCompiledGoFiles|packages.NeedImports|
 		packages.NeedTypes|packages.NeedTypesSizes|packages.NeedSyntax|packages.NeedTypesInfo, append(pkgs, module+"delivery")...)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 func TestPayloadOutlastsTheNextRead(t *testing.T) {

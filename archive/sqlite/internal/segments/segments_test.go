@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 // filledDir appends payloads of 0 to 9 bytes (45 in all) to one segment of a new Dir. file is the segment's path.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 )
 
 func TestMemory(t *testing.T) {

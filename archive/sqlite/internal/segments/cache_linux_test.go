@@ -3,7 +3,7 @@ package segments_test
 import (
 	"testing"
 
-	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
 	"github.com/msgpath/msgpath/internal/testutil/pagecache"
 )
 
