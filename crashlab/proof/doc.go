@@ -3,7 +3,7 @@
 // The processes die by SIGKILL at the crash points of a crashlab.Combination. The proof then compares their
 // databases with the model.
 //
-// [Prove] compiles the processes, which are the programs below crashlab/actor, so it needs the
+// [Prove] compiles the processes, which are the programs below crashlab/internal/actor, so it needs the
 // go command. It does not support Windows. It writes its files to one temporary directory, which it removes
 // at the end. If its context ends, it kills all processes before it removes that directory.
 //

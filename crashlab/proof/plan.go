@@ -2,7 +2,7 @@ package proof
 
 import (
 	"github.com/msgpath/msgpath/crashlab"
-	"github.com/msgpath/msgpath/crashlab/actor"
+	"github.com/msgpath/msgpath/crashlab/internal/actor"
 )
 
 // orderPlan is one test case, in which a producer and a consumer process one order. It says which processes run, where

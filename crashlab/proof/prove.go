@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/msgpath/msgpath/crashlab"
-	"github.com/msgpath/msgpath/crashlab/actor"
+	"github.com/msgpath/msgpath/crashlab/internal/actor"
 	"github.com/msgpath/msgpath/internal/crashpoint"
 	"github.com/msgpath/msgpath/internal/procgroup"
 	"github.com/msgpath/msgpath/internal/selfbuild"
@@ -85,9 +85,9 @@ func (p *prover) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	p.program = filepath.Join(p.dir, "process")
-	pkg := "crashlab/actor/files"
+	pkg := "crashlab/internal/actor/files"
 	if p.Nodes {
-		pkg = "crashlab/actor/nodes"
+		pkg = "crashlab/internal/actor/nodes"
 	}
 	source, err := p.source()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/crashlab"
-	"github.com/msgpath/msgpath/crashlab/actor"
+	"github.com/msgpath/msgpath/crashlab/internal/actor"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/internal/crashpoint"
 	"github.com/msgpath/msgpath/message"

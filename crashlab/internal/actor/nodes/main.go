@@ -18,7 +18,7 @@ import (
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/crashlab"
-	"github.com/msgpath/msgpath/crashlab/actor"
+	"github.com/msgpath/msgpath/crashlab/internal/actor"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
