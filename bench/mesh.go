@@ -12,7 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/bench/internal/topology"
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"

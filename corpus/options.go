@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/option"
+	"github.com/msgpath/msgpath/internal/base/option"
 )
 
 // Defaults of [Options], and limits of a [Writer].

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 )
 
 // endlessDB has an endless queue. A test can make it roll back the next handler, as if for a lock cycle. In

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 )
 
 // repeatCause is why handlers or preparers run again although their attempts have not failed.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 )
 
 // probeInterval is the time between two probes, which are the only claims that a suspended outbox makes. They keep its

@@ -3,7 +3,7 @@ package filter
 import (
 	"sync/atomic"
 
-	"github.com/msgpath/msgpath/internal/fifo"
+	"github.com/msgpath/msgpath/internal/base/fifo"
 )
 
 // A backlog bounds the bytes in the queues of all peers together. Many slow peers with different topics could each

@@ -9,7 +9,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/msgpath/msgpath/internal/option"
+	"github.com/msgpath/msgpath/internal/base/option"
 )
 
 // announce returns the option that makes a host advertise the given addresses and no others.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/archive"
-	"github.com/msgpath/msgpath/internal/upkeep"
+	"github.com/msgpath/msgpath/internal/base/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/storesync"
 )

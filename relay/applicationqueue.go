@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/fifo"
+	"github.com/msgpath/msgpath/internal/base/fifo"
 	"github.com/msgpath/msgpath/message"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/msgpath/msgpath/internal/upkeep"
+	"github.com/msgpath/msgpath/internal/base/upkeep"
 )
 
 // gate limits how many SQL statements of queries run at once, and can pause them. SQLite reuses the write-ahead log

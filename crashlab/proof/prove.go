@@ -21,7 +21,7 @@ import (
 
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/crashlab/internal/actor"
-	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/base/crashpoint"
 	"github.com/msgpath/msgpath/internal/procgroup"
 	"github.com/msgpath/msgpath/internal/selfbuild"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 )
 
 // ErrNoStream is wrapped by the error of Exchange if the peer cannot be reached or does not speak

@@ -10,7 +10,7 @@ import (
 	_ "github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
 	_ "github.com/msgpath/msgpath/filter"
-	"github.com/msgpath/msgpath/internal/sitelist"
+	"github.com/msgpath/msgpath/internal/base/sitelist"
 	_ "github.com/msgpath/msgpath/relay"
 	_ "github.com/msgpath/msgpath/storesync"
 	_ "github.com/msgpath/msgpath/waku/lightpush"

@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/delivery"
-	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/base/crashpoint"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/internal/handling"
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 )
 
 // stubDriver is a driver whose connections are only taken and given back.

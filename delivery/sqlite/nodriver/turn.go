@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
-	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/base/lifecycle"
 )
 
 // SQLite has no queue for its write lock. A writer that finds the lock taken sleeps and tries again, at growing

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
-	"github.com/msgpath/msgpath/internal/lists"
+	"github.com/msgpath/msgpath/internal/base/lists"
 )
 
 // A scheduler decides which processes of a test binary to start, and combines their results into one run.

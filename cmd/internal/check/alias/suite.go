@@ -7,7 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
-	"github.com/msgpath/msgpath/internal/lists"
+	"github.com/msgpath/msgpath/internal/base/lists"
 )
 
 // A suite lists the cases that a test binary can run: its top-level tests and benchmarks. The names come from the

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/lists"
+	"github.com/msgpath/msgpath/internal/base/lists"
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go/token"
 	"strconv"
 
-	"github.com/msgpath/msgpath/internal/lists"
+	"github.com/msgpath/msgpath/internal/base/lists"
 )
 
 // refuseCountingWithCgo returns an error if cgo is enabled and the examined program uses package counters in a file

@@ -27,7 +27,7 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 	}
 	strippedFiles := make(map[string][]byte)
 	for _, pkg := range sources {
-		files, _, err := strip(pkg, module+"internal/crashpoint")
+		files, _, err := strip(pkg, module+"internal/base/crashpoint")
 		if err != nil {
 			t.Fatal(err)
 		}

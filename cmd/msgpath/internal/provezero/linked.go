@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/lists"
-	"github.com/msgpath/msgpath/internal/sitelist"
+	"github.com/msgpath/msgpath/internal/base/lists"
+	"github.com/msgpath/msgpath/internal/base/sitelist"
 )
 
 // uniqueSiteSuffix is appended to the name of a counters.Site, so that no other text in a program matches the name.

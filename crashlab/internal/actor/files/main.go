@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/crashlab/internal/actor"
 	"github.com/msgpath/msgpath/delivery"
-	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/base/crashpoint"
 	"github.com/msgpath/msgpath/message"
 )
 
