@@ -15,7 +15,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 )
 
 // linkRange is a parsed Options.Link, such as "20-50ms,20Mbit": the delays and bandwidth of simulated links.

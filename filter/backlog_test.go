@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/backfill"
+	"github.com/msgpath/msgpath/internal/p2p/backfill"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/msgpath/msgpath/internal/address"
-	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/internal/p2p/address"
+	"github.com/msgpath/msgpath/internal/p2p/wire"
 	"github.com/msgpath/msgpath/message/pb"
 )
 

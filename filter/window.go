@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/identity"
+	"github.com/msgpath/msgpath/internal/p2p/identity"
 )
 
 // A window keeps a message from being pushed twice within ttl. Server.Match calls markDue to mark a message as due to

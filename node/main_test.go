@@ -12,7 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/hostoption"
+	"github.com/msgpath/msgpath/internal/p2p/hostoption"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 )
 
 // duplexPipe is one end of a stream in memory.

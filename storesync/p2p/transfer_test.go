@@ -11,7 +11,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"

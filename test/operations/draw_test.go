@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 )
 
 // A plan is a topology and a schedule. Nodes and topics are known by their indexes.

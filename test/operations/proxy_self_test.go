@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 )
 
 // dialThroughProxy returns a proxy and the two ends of a connection through it.

@@ -22,7 +22,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/msgpath/msgpath/internal/base/lifecycle"
-	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/internal/p2p/wire"
 )
 
 // Protocol is the protocol's id.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/msgpath/msgpath/internal/p2p/wire"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/internal/testutil/wiretest"
-	"github.com/msgpath/msgpath/internal/wire"
 )
 
 // mplexConn claims to use mplex, by which the Server recognizes js-waku.

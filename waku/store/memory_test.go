@@ -11,9 +11,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/msgpath/msgpath/internal/p2p/wire"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/internal/testutil/wiretest"
-	"github.com/msgpath/msgpath/internal/wire"
 )
 
 func TestMemoryBudget(t *testing.T) {

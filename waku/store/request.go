@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/internal/p2p/wire"
 	"github.com/msgpath/msgpath/message"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/p2p/wire"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/internal/testutil/wiretest"
-	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/p2p/slowlink"
 )
 
 // A Network connects hosts by simulated TCP. Only the sockets are replaced: security, yamux with its
