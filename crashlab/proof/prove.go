@@ -22,8 +22,8 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/crashlab/internal/actor"
 	"github.com/msgpath/msgpath/internal/base/crashpoint"
-	"github.com/msgpath/msgpath/internal/procgroup"
-	"github.com/msgpath/msgpath/internal/selfbuild"
+	"github.com/msgpath/msgpath/internal/process/procgroup"
+	"github.com/msgpath/msgpath/internal/process/selfbuild"
 )
 
 // Options configure Prove.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/pgserver"
+	"github.com/msgpath/msgpath/internal/process/pgserver"
 )
 
 // findBouncer returns the path of the program pgbouncer.

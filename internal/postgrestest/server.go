@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/pgserver"
+	"github.com/msgpath/msgpath/internal/process/pgserver"
 )
 
 // A Server is a PostgreSQL server that belongs to one test, so the test may inject failures.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/pgserver"
+	"github.com/msgpath/msgpath/internal/process/pgserver"
 )
 
 // Options is an alias, so that a test needs only this import.

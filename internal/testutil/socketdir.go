@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/socketdir"
+	"github.com/msgpath/msgpath/internal/process/socketdir"
 )
 
 // SocketDir is like t.TempDir, but its path is short enough for a Unix socket with the given name.

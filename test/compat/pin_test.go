@@ -13,7 +13,7 @@ import (
 	modules "golang.org/x/mod/module"
 	"golang.org/x/mod/sumdb/dirhash"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 const countersPath = "github.com/msgpath/msgpath/counters"

@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/watchdog"
+	"github.com/msgpath/msgpath/internal/process/watchdog"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // A branch is a local branch, or a remote's copy of one.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // isolatingConfig overrides the user's git settings that would make a checkout omit files, run hooks, or write into

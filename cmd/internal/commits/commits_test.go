@@ -17,7 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 
 	"github.com/msgpath/msgpath/internal/testutil"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // omittedBySparseCheckout reports, for each file of the working tree or of commit, whether a sparse checkout omits it.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // Undo returns an overlay, as for go build -overlay, that makes the working tree look like commit. Its keys are the

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // LastTested is the latest release of Go that msgpath was tested with. It is a variable so that tests can lower it.

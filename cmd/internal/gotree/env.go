@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // Env is the output of go env. GOMOD and GOWORK are empty if there is no such file.

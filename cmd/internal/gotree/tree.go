@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // Options say which working tree to open.

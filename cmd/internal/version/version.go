@@ -3,7 +3,7 @@ package version
 import (
 	"runtime/debug"
 
-	"github.com/msgpath/msgpath/internal/buildcommit"
+	"github.com/msgpath/msgpath/internal/process/buildcommit"
 )
 
 // Text returns the program's name with the module's version, its commit, the build tags and the

@@ -8,7 +8,7 @@ import (
 	"github.com/rogpeppe/go-internal/lockedfile"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/commits"
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // Uncommitted describes the changes in the working tree, which a comparison of two commits does not measure.

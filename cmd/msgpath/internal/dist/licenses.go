@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 // These patterns match the start of a file name or path, as in LICENSE-MIT, NOTICE.txt and LICENSES/MIT.txt.

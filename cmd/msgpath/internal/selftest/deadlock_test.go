@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 	"github.com/msgpath/msgpath/verdict"
 )
 

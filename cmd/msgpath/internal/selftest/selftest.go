@@ -13,8 +13,8 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
+	"github.com/msgpath/msgpath/internal/process/command"
 	"github.com/msgpath/msgpath/verdict"
 )
 

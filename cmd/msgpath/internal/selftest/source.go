@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/acceptance"
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/msgpath/msgpath/internal/procgroup"
-	"github.com/msgpath/msgpath/internal/socketdir"
+	"github.com/msgpath/msgpath/internal/process/procgroup"
+	"github.com/msgpath/msgpath/internal/process/socketdir"
 )
 
 // Options say how a server runs. The zero value holds the defaults.

@@ -31,7 +31,7 @@ func TestOnlyAWatchedCallWithoutProgressHangs(t *testing.T) {
 		if waited := time.Since(stuckSince); waited < 40*time.Second || waited > 41*time.Second {
 			t.Errorf("the hang was reported after %v, want 40 s", waited)
 		}
-		const want = `\Ano progress for 40s.*(\n\tinternal/watchdog/watchdog_test.go:\d+)+\z`
+		const want = `\Ano progress for 40s.*(\n\tinternal/process/watchdog/watchdog_test.go:\d+)+\z`
 		if !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("want %s:\n%s", want, text)
 		}

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/semver"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/process/command"
 )
 
 const modulePath = "github.com/msgpath/msgpath"
@@ -47,7 +47,7 @@ func Own() (Source, error) {
 		return Source{}, err
 	}
 	_, file, _, _ := runtime.Caller(0)
-	return locate(info, filepath.Join(filepath.Dir(file), "..", ".."), stat.ModTime())
+	return locate(info, filepath.Join(filepath.Dir(file), "..", "..", ".."), stat.ModTime())
 }
 
 // locate finds the source of a binary that was compiled in dir at builtAt. If the binary was built with -trimpath, dir

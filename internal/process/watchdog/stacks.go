@@ -15,7 +15,7 @@ const maxCalls = 3
 // stacks come first, because an idle goroutine has a shallow one.
 func shortStacks() (stacks []string) {
 	_, thisFile, _, _ := runtime.Caller(0)
-	moduleDir := strings.TrimSuffix(thisFile, "internal/watchdog/stacks.go")
+	moduleDir := strings.TrimSuffix(thisFile, "internal/process/watchdog/stacks.go")
 
 	goroutines := allStacks()[1:] // the first is the caller's
 	slices.SortStableFunc(goroutines, func(a, b runtime.StackRecord) int {
