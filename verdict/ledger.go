@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/judge/event"
+	"github.com/msgpath/msgpath/internal/text/escape"
 )
 
 // ShortLine shortens a source position to its last directory, file and line, such as relay/validate.go:86. It

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/cmd/internal/usage"
 	"github.com/msgpath/msgpath/cmd/internal/version"
-	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/text/escape"
 )
 
 // Exit codes that do not come from a verdict.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
+	"github.com/msgpath/msgpath/internal/text/escape"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )

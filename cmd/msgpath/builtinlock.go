@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath"
-	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
+	"github.com/msgpath/msgpath/internal/text/abridge"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )

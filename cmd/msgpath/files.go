@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
-	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/text/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/evidence"

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
-	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/text/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"

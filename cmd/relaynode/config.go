@@ -9,7 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/text/textfile"
 )
 
 const maxConfigBytes = 1 << 20

@@ -15,7 +15,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/text/textfile"
 )
 
 // maxIdentityBytes limits the size of an identity file. The largest key, RSA of 8192 bits, takes less than 5,000 bytes.

@@ -3,7 +3,7 @@ package diff
 import (
 	"fmt"
 
-	"github.com/msgpath/msgpath/internal/plural"
+	"github.com/msgpath/msgpath/internal/text/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/judge/format"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
-	"github.com/msgpath/msgpath/internal/plural"
+	"github.com/msgpath/msgpath/internal/text/abridge"
+	"github.com/msgpath/msgpath/internal/text/plural"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"

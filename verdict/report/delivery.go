@@ -12,7 +12,7 @@ import (
 
 	"gonum.org/v1/plot/plotter"
 
-	"github.com/msgpath/msgpath/internal/plural"
+	"github.com/msgpath/msgpath/internal/text/plural"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )

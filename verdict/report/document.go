@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/text/escape"
 	"github.com/msgpath/msgpath/verdict"
 )
 

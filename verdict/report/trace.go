@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/judge/rule"
+	"github.com/msgpath/msgpath/internal/text/abridge"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )

@@ -9,9 +9,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/judge/event"
 	"github.com/msgpath/msgpath/internal/judge/rule"
+	"github.com/msgpath/msgpath/internal/text/escape"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/text/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"
 )

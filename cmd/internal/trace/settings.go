@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/internal/trace/instrument"
 	"github.com/msgpath/msgpath/internal/judge/accept"
-	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/text/textfile"
 )
 
 // SettingsFile is the name of the file in a project's repository that holds its [Settings].

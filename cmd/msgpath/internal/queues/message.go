@@ -18,7 +18,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/msgpath/msgpath/delivery"
-	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/text/escape"
 	"github.com/msgpath/msgpath/message"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/plural"
+	"github.com/msgpath/msgpath/internal/text/plural"
 )
 
 // A Report is what Examine found. An event is a decode, encode, hash or copy of a message in the source.

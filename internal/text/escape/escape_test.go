@@ -3,7 +3,7 @@ package escape_test
 import (
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/text/escape"
 )
 
 func TestSpecialCharactersAreEscaped(t *testing.T) {
