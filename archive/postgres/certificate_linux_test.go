@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/archive/postgres"
-	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 // Anybody can get a certificate from a public CA, so without sslrootcert, verify-ca must check the host name too.

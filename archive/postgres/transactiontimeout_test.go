@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 // An operator's transaction_timeout would end a long migration, and lose the rows of an insert that waits for a lock.

@@ -21,8 +21,8 @@ import (
 	"github.com/msgpath/msgpath/cmd/internal/scripttest"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 	"github.com/msgpath/msgpath/message/pb"
 )
 

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/crashlab"
-	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 func TestMain(m *testing.M) {

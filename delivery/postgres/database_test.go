@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/deliverytest"
 	"github.com/msgpath/msgpath/delivery/postgres"
-	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(postgrestest.Main(m)) }

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/delivery/postgres"
-	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 const (

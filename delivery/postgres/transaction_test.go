@@ -16,7 +16,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
-	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 // open returns a queue in an empty database, and a pool of connections to it.

@@ -3,7 +3,7 @@ package postgres_test
 import (
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 func TestTransactionTimeout(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/process/pgserver"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 func TestFolderAndCPUOptions(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
-	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 )
 
 // database is the path of a SQLite file or the URL of a PostgreSQL database.
