@@ -3,7 +3,7 @@ package lint
 import (
 	"go/ast"
 	"go/token"
-	"slices"
+	"path"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,13 +12,14 @@ import (
 )
 
 // verdictDirs are the directories whose code turns a record into a verdict.
-var verdictDirs = []string{"verdict/", "verdict/evidence/", "internal/trace/analysis/", "cmd/internal/check/", "cmd/msgpath/internal/selftest/"}
+var verdictDirs = []string{
+	"verdict/...", "internal/judge/...", "internal/trace/analysis", "cmd/internal/check", "cmd/msgpath/internal/selftest",
+}
 
 // Code must not compare an event's name with a literal, so that all facts about events stay in package event's table.
 func TestEventsAreNotComparedAsStrings(t *testing.T) {
 	for name, f := range goFiles(t) {
-		inVerdictDir := slices.ContainsFunc(verdictDirs, func(dir string) bool { return strings.HasPrefix(name, dir) })
-		if !inVerdictDir || strings.HasSuffix(name, "_test.go") {
+		if !matchAny(verdictDirs, path.Dir(name)) || strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		for n := range ast.Preorder(f) {

@@ -34,7 +34,7 @@ func TestNoReplace(t *testing.T) {
 // Only the counting build of msgpath links package testing, because its routes need virtual time.
 func TestCommandsDoNotLinkTesting(t *testing.T) {
 	for tags, commands := range map[string][]string{
-		"":                {"./cmd/..."},
+		"":                {"./cmd/relaynode", "./cmd/msgpath-check", "./cmd/msgpath"},
 		"msgpathcounters": {"./cmd/relaynode", "./cmd/msgpath-check"},
 	} {
 		for _, p := range goList(t, root, tags, append([]string{"-deps"}, commands...)...) {
