@@ -16,4 +16,6 @@
 //
 // One coordinator may drive workers that were built from different commits. So fields may be added to these messages,
 // but any other change needs a new protocol version.
+//
+// The package serves msgpath's own commands, and its names may change in any release.
 package interleave
