@@ -41,6 +41,6 @@ func AwaitHang() string {
 			break
 		}
 	}
-	return fmt.Sprintf("no progress for %v, as in a deadlock. Goroutines wait at these lines, the deepest stack first:\n\t%s",
+	return fmt.Sprintf("no progress for %v, as in a deadlock. Goroutines wait at these lines, the likeliest cause first:\n\t%s",
 		maxIdleTicks*tickInterval, strings.Join(shortStacks(), "\n\t"))
 }

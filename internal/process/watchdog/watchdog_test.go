@@ -2,6 +2,10 @@ package watchdog
 
 import (
 	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,4 +40,36 @@ func TestOnlyAWatchedCallWithoutProgressHangs(t *testing.T) {
 			t.Errorf("want %s:\n%s", want, text)
 		}
 	})
+}
+
+func TestWaitForAMutexComesBeforeDeeperStacks(t *testing.T) {
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	defer running.Wait()
+	mu.Lock()
+	defer mu.Unlock()
+	stop, isIdle := make(chan struct{}), make(chan struct{})
+	defer close(stop)
+
+	var idleAt func(depth int)
+	idleAt = func(depth int) {
+		if depth > 0 {
+			idleAt(depth - 1)
+			return
+		}
+		close(isIdle)
+		<-stop
+	}
+	running.Go(func() { idleAt(20) })
+	running.Go(func() {
+		mu.Lock()
+		defer mu.Unlock()
+	})
+	<-isIdle
+	for !slices.ContainsFunc(allStacks(), waitsForMutex) {
+		runtime.Gosched()
+	}
+	if stacks := shortStacks(); strings.Contains(stacks[0], " < ") { // only the idle goroutine has several calls
+		t.Errorf("want the wait for the mutex first:\n%s", strings.Join(stacks, "\n"))
+	}
 }
