@@ -51,7 +51,7 @@ func waitsForMutex(g runtime.StackRecord) bool {
 }
 
 // tracebackCall matches the two lines that Go prints for a call in the stack of a panic, and captures its position.
-var tracebackCall = regexp.MustCompile(`(?m)^\S.*\n\t(.+\.(?:go|s):\d+)(?: \+0x.*)?$`)
+var tracebackCall = regexp.MustCompile(`(?m)^(?:\S.*\)|created by .*)\n\t(.+\.(?:go|s):\d+)(?: \+0x.*)?$`)
 
 // ShortenTracebacks replaces each call in the stacks of a crashed program's output with its file and line. It removes
 // the calls outside this module.

@@ -39,6 +39,9 @@ func TestOnlyAWatchedCallWithoutProgressHangs(t *testing.T) {
 		if !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("want %s:\n%s", want, text)
 		}
+		if shortened := ShortenTracebacks(text); shortened != text {
+			t.Errorf("the description of the hang is taken for a traceback:\n%s", shortened)
+		}
 	})
 }
 
