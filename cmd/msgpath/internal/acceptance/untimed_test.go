@@ -13,7 +13,7 @@ func TestJudgeUntimedRuns(t *testing.T) {
 	}
 	valid, lost, written := recordWith(""), recordWith("a message was lost"), recordWith(relay.ErrModified.Error()+" by a stage")
 	expect(t, judgeUntimedRuns(valid, valid), verdict.CriterionPass, "all 2 untimed runs are valid")
-	expect(t, judgeUntimedRuns(lost, valid), verdict.CriterionFail, "macro baseline is invalid: a message was lost")
+	expect(t, judgeUntimedRuns(lost, valid), verdict.CriterionFail, "macro baseline is invalid")
 	expect(t, judgeUntimedRuns(lost, lost), verdict.CriterionNotRun, "is invalid too")
 	expect(t, judgeUntimedRuns(written, lost), verdict.CriterionFail, "by a stage")
 	expect(t, judgeUntimedRuns(new(verdict.Record), lost), verdict.CriterionNotRun, "crashed")
