@@ -44,3 +44,19 @@ func TestCommandsDoNotLinkTesting(t *testing.T) {
 		}
 	}
 }
+
+// go install downloads only the modules of the production build, and msgpath builds its counting copy from those.
+func TestCountingCopyNeedsNoOtherModule(t *testing.T) {
+	isDownloaded := make(map[string]bool)
+	for _, tags := range []string{"", "msgpathcounters"} {
+		for _, p := range goList(t, root, tags, "-deps", "./cmd/msgpath") {
+			switch {
+			case p.Module == nil:
+			case tags == "":
+				isDownloaded[p.Module.Path] = true
+			case !isDownloaded[p.Module.Path]:
+				t.Errorf("only the counting build needs the module of %s", p.ImportPath)
+			}
+		}
+	}
+}

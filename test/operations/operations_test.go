@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/testutil"
-	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 )
 
 func TestMain(m *testing.M) {
 	hideListeners()
-	p2ptest.Main(m)
+	leaktest.Main(m)
 }
 
 // regularSeeds run with the slow tests.

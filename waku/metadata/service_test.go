@@ -15,11 +15,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/waku/metadata"
 )
 
-func TestMain(m *testing.M) { p2ptest.Main(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // The protocol id and the protobuf tags, from the specification. These tests do not use the encoder or decoder of the
 // package.

@@ -7,13 +7,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/internal/testutil/wiretest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-func TestMain(m *testing.M) { p2ptest.Main(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const (
 	topicA = "/waku/2/rs/3/0"

@@ -17,11 +17,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/node"
 )
 
-func TestMain(m *testing.M) { p2ptest.Main(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const (
 	shard0 = "/waku/2/rs/3/0"

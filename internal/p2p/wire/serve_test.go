@@ -11,11 +11,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/internal/testutil/wiretest"
 )
 
-func TestMain(m *testing.M) { p2ptest.Main(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const echo = "/test/echo"
 

@@ -12,9 +12,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
+
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 )
 
-func TestMain(m *testing.M) { Main(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func roundTrip(t *testing.T, from, to host.Host) time.Duration {
 	t.Helper()

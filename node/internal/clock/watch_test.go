@@ -14,12 +14,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-func TestMain(m *testing.M) { p2ptest.Main(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const testWindow = 20 * time.Second
 

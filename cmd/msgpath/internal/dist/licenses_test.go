@@ -78,7 +78,7 @@ func TestLicensesOfEveryPlatform(t *testing.T) {
 			`github.com/libp2p/go-libp2p v\S+: p2p/transport/websocket/LICENSE-MIT`: true,
 			`github.com/prometheus/procfs v\S+: NOTICE`:                             goos == "linux",
 			`github.com/msgpath/.*`:                                                 false,
-			`pgregory.net/rapid .*`:                                                 false, // only tests import it
+			`go.uber.org/goleak .*`:                                                 false, // only tests import it
 		} {
 			if got := regexp.MustCompile(`(?m)^== ` + heading + `$`).Match(text); got != want {
 				t.Errorf("%s: a heading matches %#q: %v, want %v", platform, heading, got, want)
