@@ -60,7 +60,6 @@ var sourceMutants = []sourceMutant{
 		name: "only in Waku mode, the archive decodes and hashes for itself", file: "node/wakuarchive.go",
 		old: "a.enqueue(ctx, env, store)", new: "a.enqueue(ctx, env.Fresh(), store)",
 		flags: append([]string{"--accept"}, smallFlags...), want: map[string]int{byDiff: ok, byUntimedRuns: failed},
-		reason: "every message once more",
 	},
 	{
 		name: "the application gets each message twice", file: "node/path.go",
