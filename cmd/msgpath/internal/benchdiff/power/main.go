@@ -7,6 +7,7 @@
 //
 // The trial then times the zerocopy message path again, with the slowdown. For that, the program starts itself as a
 // worker that computes extra hashes for each message. The number of hashes is calibrated once, before the trials.
+// Both sides are one executable, so the trials leave out differences in code layout between two builds.
 //
 // The other paths have no slowdown, so the trial reuses their A/A results. It also reuses the A/A comparison's number
 // of rounds: bench-diff chooses that number from the variance, which a constant slowdown does not change. Unlike in
