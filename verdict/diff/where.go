@@ -14,10 +14,8 @@ import (
 func describePlaces(places []Change) string {
 	var paths, groups []string
 	nodesByPath := make(map[string][]string) // each entry is a scenario and a node
-	routes := routeNames(places)
-	namesOnlyRoutes := len(routes) > maxRoutesInDetail
 	for _, p := range places {
-		if p.benchmark != "" || namesOnlyRoutes && p.route() != "" {
+		if p.benchmark != "" || p.route() != "" {
 			continue
 		}
 		paths = append(paths, p.Path)
@@ -41,32 +39,8 @@ func describePlaces(places []Change) string {
 	for _, nodes := range unique(order) {
 		groups = append(groups, fmt.Sprintf("on %s (%s)", list(abridge(pathsByNodes[nodes])), nodes))
 	}
-	if namesOnlyRoutes {
-		groups = append(groups, "on the routes "+list(abridge(routes)))
-	}
+	groups = append(groups, describeRoutes(places)...)
 	return strings.Join(abridge(groups), " and ")
-}
-
-// maxRoutesInDetail is the number of routes up to which describePlaces also names their payload sizes and nodes.
-const maxRoutesInDetail = 2
-
-// route returns the name of the route on which c shows, such as outbox, or "" if it shows elsewhere.
-func (c Change) route() string {
-	name, _, hasSize := strings.Cut(c.Path, "/")
-	if c.Scenario != verdict.RouteScenario || !hasSize || c.traced {
-		return ""
-	}
-	return name
-}
-
-// routeNames returns the names of the routes on which the changes show.
-func routeNames(places []Change) (names []string) {
-	for _, p := range places {
-		if p.route() != "" {
-			names = append(names, p.route())
-		}
-	}
-	return unique(names)
 }
 
 // benchmarksOf names the benchmarks in which the changes show. Several sub-benchmarks of one function share a
