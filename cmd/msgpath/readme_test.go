@@ -80,20 +80,6 @@ func excerpt(t *testing.T, text string, numbers []string) string {
 	return strings.Join(chosen, "\n\n") + "\n"
 }
 
-// shownHook matches the README's example of a hook, which is a call of package counters.
-var shownHook = regexp.MustCompile("(?s)```go\n(.*?)```")
-
-func TestReadmeShowsARealHook(t *testing.T) {
-	block := shownHook.FindStringSubmatch(readPage(t, "README.md"))
-	if block == nil || !strings.Contains(block[1], "counters.") {
-		t.Fatal("the README shows no hook")
-	}
-	unindented := strings.ReplaceAll(readPage(t, "message/envelope.go"), "\n\t", "\n")
-	if !strings.Contains(unindented, "\n"+block[1]) {
-		t.Errorf("message/envelope.go no longer has this hook: adapt README.md\n%s", block[1])
-	}
-}
-
 // shownMachine matches the README's sentence about the machine on which its table was measured.
 var shownMachine = regexp.MustCompile(`runs on \d+ cores \(.*?\)\. `)
 

@@ -46,13 +46,14 @@ func TestTracePage(t *testing.T) {
 	newPageRunner(t).follow(readPage(t, "docs/trace.md"))
 }
 
-// The README shows the output of msgpath check for the edit in step 2 of docs/check.md.
+// The README's first block is the output of msgpath check for the edit in step 2 of docs/check.md.
 func TestReadmeCheck(t *testing.T) {
 	testutil.Slow(t)
 	r := newPageRunner(t)
 	edit, _, _ := strings.Cut(section(t, "docs/check.md", "### 2. Add a copy"), "```sh slow exit=1\nmsgpath check")
 	r.follow(section(t, "docs/check.md", "### 1. Set up") + edit)
-	r.follow(section(t, "README.md", "## Check your own code"))
+	shownOutput := codeBlock.FindString(readPage(t, "README.md"))
+	r.follow(section(t, "README.md", "## Check your own code") + "\n" + shownOutput + "\n")
 }
 
 func readPage(t *testing.T, name string) string {
