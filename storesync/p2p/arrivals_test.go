@@ -75,7 +75,7 @@ func TestPeersTakeTurns(t *testing.T) {
 // a peer with no topic in common.
 func TestRoundSendsAllMessagesToEmptyPeer(t *testing.T) {
 	a := start(t, storeOf(0, 50).join(topic), Options{})
-	empty := start(t, newStore().join(topic), Options{Ask: 10})
+	empty := start(t, newStore().join(topic), Options{ask: 10})
 	p2ptest.Connect(t, a.host, empty.host)
 	peers := []peer.ID{empty.host.ID()}
 	for range 4 {

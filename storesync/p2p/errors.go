@@ -13,7 +13,7 @@ var (
 	ErrRefused = errors.New("message refused")
 
 	ErrDeclined = errors.New("peer declined the session") // the error includes the peer's reason
-	ErrFault    = errors.New("peer broke the protocol")   // its sessions are then declined for Options.ShunTime
+	ErrFault    = errors.New("peer broke the protocol")   // its sessions are then declined for 10 minutes
 	ErrClosed   = errors.New("closed")                    // Run has ended, or Close was called
 
 	// ErrBusy means that a session that this node began is still running.

@@ -12,7 +12,7 @@ const (
 	// reading in between, so all their ids must fit into the stream's flow-control window. We can rely on a window of
 	// 128 KiB.
 	maxInFlight = 2048
-	// A session has at most Options.Pending/inFlightDivisor messages in flight, to leave room for other sessions. It
+	// A session has at most Options.pending/inFlightDivisor messages in flight, to leave room for other sessions. It
 	// also has at most Options.Refusals/inFlightDivisor, because the messages that are in flight when a peer reaches
 	// Options.Refusals still arrive, and may all be refused too.
 	inFlightDivisor = 4
@@ -35,7 +35,7 @@ type inFlightLimit struct {
 }
 
 func newInFlightLimit(o Options) *inFlightLimit {
-	ceiling := min(maxInFlight, o.Pending/inFlightDivisor, o.Refusals/inFlightDivisor)
+	ceiling := min(maxInFlight, o.pending/inFlightDivisor, o.Refusals/inFlightDivisor)
 	return &inFlightLimit{ceiling: ceiling, maxFastAcceptTime: o.StepTime / 30, current: ceiling}
 }
 

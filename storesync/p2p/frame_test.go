@@ -19,7 +19,7 @@ func TestTerms(t *testing.T) {
 		defaultTerms(),
 		{
 			version: version, hash: "blake3",
-			maxFrameBytes: MinFrameBytes, maxMessageBytes: 1, maxBatchIDs: 1, maxRounds: 1,
+			maxFrameBytes: minFrameBytes, maxMessageBytes: 1, maxBatchIDs: 1, maxRounds: 1,
 		},
 		{
 			version: version, hash: strings.Repeat("x", 100), from: 5, to: math.MaxInt64,
@@ -109,10 +109,10 @@ func FuzzSession(f *testing.F) {
 
 func fuzzSession(t *testing.T, script []byte, changed Side, topics []string) {
 	sa, sb := storeOf(0, 40).join(topics...), storeOf(20, 60).join(topics...)
-	o := Options{FrameBytes: MinFrameBytes, Batch: 8}
+	o := Options{frameBytes: minFrameBytes, batch: 8}
 	a, b := pipeSyncer(t, sa, o), pipeSyncer(t, sb, o)
 	change := func(b []byte) []byte { b, script = mutate(b, script); return b }
-	ctx, cancel := context.WithTimeout(t.Context(), defaults.SessionTime)
+	ctx, cancel := context.WithTimeout(t.Context(), defaults.sessionTime)
 	defer cancel()
 	began, answered, _ := syncOverPipe(ctx, a, b, change, changed)
 	for _, s := range []*Syncer{a, b} {

@@ -27,7 +27,7 @@ import (
 )
 
 // If the responder breaks the protocol, the session ends with an error that names the violation. The fault is counted,
-// the peer is shunned (banned for ShunTime), and no unrequested message is accepted.
+// the peer is shunned (banned for shunTime), and no unrequested message is accepted.
 func TestHostileResponder(t *testing.T) {
 	have := storeOf(0, 5)
 	unwanted := map[string]bool{"another message": true, "unasked message": true, "same hash, other time": true}
@@ -112,7 +112,7 @@ func TestHostileResponder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			now := time.Now()
-			a, h := start(t, newStore(), Options{Now: func() time.Time { return now }}), newHostile(t)
+			a, h := start(t, newStore(), Options{now: func() time.Time { return now }}), newHostile(t)
 			h.answer(func(w *wire, _ network.Stream) { c.play(w); _ = w.flush(); _, _, _ = w.read(1 << 20) })
 			p2ptest.Connect(t, a.host, h.host)
 			_, err := a.Sync(p2ptest.Deadline(t), h.host.ID())
@@ -134,7 +134,7 @@ func TestHostileResponder(t *testing.T) {
 			if !a.roster.shunned(h.host.ID()) {
 				t.Error("the peer is not shunned")
 			}
-			if now = now.Add(defaults.ShunTime); a.roster.shunned(h.host.ID()) {
+			if now = now.Add(defaults.shunTime); a.roster.shunned(h.host.ID()) {
 				t.Error("the peer is shunned for ever")
 			}
 		})
@@ -169,8 +169,8 @@ func TestHostileInitiator(t *testing.T) {
 		"another version":             {func(w *wire) { b := defaultTerms(); b.version = 9; _ = w.write(kindHello, b.encode()) }, false},
 		"a round after a want":        {func(w *wire) { greet(t, w); _ = w.write(kindWant); _ = w.write(kindReconcile, []byte{0x61}) }, true},
 		"half an id":                  {func(w *wire) { greet(t, w); _ = w.write(kindWant, make([]byte, 40)) }, true},
-		"too many ids":                {func(w *wire) { greet(t, w); _ = w.write(kindWant, make([]byte, 32*(defaults.Batch+1))) }, true},
-		"too many ids on offer":       {func(w *wire) { greet(t, w); _ = w.write(kindOffer, make([]byte, 32*(defaults.Batch+1))) }, true},
+		"too many ids":                {func(w *wire) { greet(t, w); _ = w.write(kindWant, make([]byte, 32*(defaults.batch+1))) }, true},
+		"too many ids on offer":       {func(w *wire) { greet(t, w); _ = w.write(kindOffer, make([]byte, 32*(defaults.batch+1))) }, true},
 		"a message that nobody asked": {func(w *wire) { greet(t, w); _ = w.write(kindMessage, messageFrame(t, topic, numbered(0))...) }, true},
 		"another message than offered": {func(w *wire) {
 			greet(t, w)
@@ -231,7 +231,7 @@ func TestDroppedStream(t *testing.T) {
 	a, h, b := start(t, newStore(), Options{}), newHostile(t), start(t, have, Options{})
 	h.answer(func(w *wire, s network.Stream) {
 		_, body := answerRounds(t, w, have)
-		ids, err := parseIDs(body, defaults.Batch)
+		ids, err := parseIDs(body, defaults.batch)
 		if err != nil || len(ids) < 10 {
 			t.Errorf("asked for %d: %v", len(ids), err)
 			return
@@ -259,7 +259,7 @@ func TestDroppedStream(t *testing.T) {
 // skips that message, so it must set Report.More to get a retry, even for an old message.
 func TestStalledClaim(t *testing.T) {
 	now := time.Now()
-	o := Options{Range: time.Second, Now: func() time.Time { return now }}
+	o := Options{Range: time.Second, now: func() time.Time { return now }}
 	have := storeOf(0, 3)                        // timestamps in 1970, far older than Range
 	for _, begins := range []bool{true, false} { // whether node a or its honest peer b initiates
 		a, h, b := start(t, newStore(), o), newHostile(t), start(t, storeOf(0, 3), o)
@@ -314,7 +314,7 @@ func TestRefusedTransfer(t *testing.T) {
 	}
 }
 
-// The per-frame timeout ends a session whose peer stops reading, stays silent or trickles bytes. SessionTime ends one
+// The per-frame timeout ends a session whose peer stops reading, stays silent or trickles bytes. sessionTime ends one
 // whose peer always answers just in time.
 func TestSlowPeers(t *testing.T) {
 	large := newStore()
@@ -360,7 +360,7 @@ func TestSlowPeers(t *testing.T) {
 					return
 				}
 			}
-		}, Options{SessionTime: time.Minute}, time.Minute},
+		}, Options{sessionTime: time.Minute}, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -370,7 +370,7 @@ func TestSlowPeers(t *testing.T) {
 				var playing sync.WaitGroup
 				playing.Go(func() { c.play(newWire(far, time.Hour, time.Now().Add(time.Hour)), far) })
 				began := time.Now()
-				ctx, cancel := context.WithTimeout(t.Context(), syncer.opts.SessionTime)
+				ctx, cancel := context.WithTimeout(t.Context(), syncer.opts.sessionTime)
 				defer cancel()
 				err := (&session{Syncer: syncer, peer: "far"}).runProtocol(ctx, near, Answered)
 				if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != c.took {
@@ -384,9 +384,9 @@ func TestSlowPeers(t *testing.T) {
 	}
 }
 
-// Peers that open a stream and send no complete frame take none of the Options.Sessions slots.
+// Peers that open a stream and send no complete frame take none of the Options.sessions slots.
 func TestSilentStreams(t *testing.T) {
-	a, b := start(t, newStore(), Options{}), start(t, storeOf(0, 3), Options{Sessions: 2})
+	a, b := start(t, newStore(), Options{}), start(t, storeOf(0, 3), Options{sessions: 2})
 	for range 4 {
 		w, _ := newHostile(t).open(b)
 		_, _ = w.out.Write([]byte{0x80})
@@ -398,7 +398,7 @@ func TestSilentStreams(t *testing.T) {
 
 // When all slots are taken, a new session evicts one whose peer is silent.
 func TestSilentSessions(t *testing.T) {
-	r := newRoster(Options{Sessions: 2}.withDefaults())
+	r := newRoster(Options{sessions: 2}.withDefaults())
 	evicted := make(map[peer.ID]error)
 	begin := func(p peer.ID, idle time.Duration) error {
 		if err := r.acceptSession(p); err != nil {
@@ -429,7 +429,7 @@ func TestSilentSessions(t *testing.T) {
 // One IP address cannot take all session slots, however many peer ids it uses.
 func TestOneAddressCannotTakeAllSessions(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		b := start(t, newStore(), Options{Sessions: 2})
+		b := start(t, newStore(), Options{sessions: 2})
 		crowded, other := net.IPv4(192, 0, 2, 1), net.IPv4(192, 0, 2, 2)
 		for _, from := range []net.IP{crowded, crowded, other} {
 			w, _ := (&hostilePeer{t: t, host: p2ptest.HostAt(t, from)}).open(b)
@@ -437,7 +437,7 @@ func TestOneAddressCannotTakeAllSessions(t *testing.T) {
 		}
 	})
 
-	r := newRoster(Options{Sessions: 3}.withDefaults())
+	r := newRoster(Options{sessions: 3}.withDefaults())
 	for i, c := range []struct {
 		from     string
 		idle     time.Duration // the session's idle time once it has a slot
@@ -553,16 +553,16 @@ func TestServesNoLargerThanAsked(t *testing.T) {
 	}
 }
 
-// ServeMessages also counts lookups that find nothing, or a peer could cause any number of store queries.
+// serveMessages also counts lookups that find nothing, or a peer could cause any number of store queries.
 func TestServeLimitIncludesMissingMessages(t *testing.T) {
-	b, h := start(t, newStore(), Options{ServeMessages: 100}), newHostile(t)
+	b, h := start(t, newStore(), Options{serveMessages: 100}), newHostile(t)
 	w, _ := h.open(b)
 	greet(t, w)
 	for batch := range 10 {
-		_ = w.write(kindWant, make([]byte, idSize*defaults.Batch))
-		for i := range defaults.Batch {
+		_ = w.write(kindWant, make([]byte, idSize*defaults.batch))
+		for i := range defaults.batch {
 			want := absentUnavailable
-			if batch*defaults.Batch+i >= 100 {
+			if batch*defaults.batch+i >= 100 {
 				want = absentLimitReached
 			}
 			k, body, err := w.read(10)

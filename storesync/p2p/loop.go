@@ -34,9 +34,9 @@ func (s *Syncer) loop(ctx context.Context, round func(context.Context) bool) {
 	}
 	succeeded := false
 	for {
-		wait := s.opts.Interval - s.opts.Jitter
-		if s.opts.Jitter > 0 {
-			wait += time.Duration(s.opts.Rand.Int64N(2 * int64(s.opts.Jitter)))
+		wait := s.opts.Interval - s.opts.jitter
+		if s.opts.jitter > 0 {
+			wait += time.Duration(s.opts.rand.Int64N(2 * int64(s.opts.jitter)))
 		}
 		if !succeeded {
 			wait = min(wait, maxStartupInterval)
@@ -160,7 +160,7 @@ func (s *Syncer) choosePeer(last peer.ID, hasMore map[peer.ID]bool) (p peer.ID, 
 			s.awaitingTurn[p] = true
 		}
 	}
-	p = eligible[s.opts.Rand.IntN(len(eligible))]
+	p = eligible[s.opts.rand.IntN(len(eligible))]
 	delete(s.awaitingTurn, p)
 	return p, true
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// The loop starts a round of sessions every Interval, give or take Jitter. Until a round has succeeded, it waits at
+// The loop starts a round of sessions every Interval, give or take jitter. Until a round has succeeded, it waits at
 // most maxStartupInterval.
 func TestLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := pipeSyncer(t, newStore(), Options{Interval: time.Minute, Rand: rand.New(rand.NewPCG(1, 1))})
+		s := pipeSyncer(t, newStore(), Options{Interval: time.Minute, rand: rand.New(rand.NewPCG(1, 1))})
 		ctx, cancel := context.WithCancel(t.Context())
 		var waits []time.Duration
 		last := time.Now()
@@ -64,7 +64,7 @@ func TestRunSyncs(t *testing.T) {
 	s := newStore()
 	s.accept = func(*message.Envelope) (bool, error) { seen <- struct{}{}; return true, nil }
 	a := start(t, s, Options{
-		Interval: 50 * time.Millisecond, Ask: 20,
+		Interval: 50 * time.Millisecond, ask: 20,
 		Peers: func() []peer.ID {
 			asked <- struct{}{}
 			return []peer.ID{b.host.ID(), h.host.ID()}
@@ -99,7 +99,7 @@ func TestRunSyncs(t *testing.T) {
 // A round alternates between peers, so a slow peer that always has more messages cannot starve the others. The round
 // ends once no peer has further messages that the store accepts.
 func TestRoundAlternatesBetweenPeers(t *testing.T) {
-	a := start(t, newStore(), Options{Ask: 1, Batch: 1})
+	a := start(t, newStore(), Options{ask: 1, batch: 1})
 	slow, other, invalid := start(t, storeOf(0, 30), Options{}), start(t, storeOf(100, 103), Options{}), start(t, storeOf(200, 203), Options{})
 	for _, n := range []*node{slow, other, invalid} {
 		p2ptest.Connect(t, a.host, n.host)
@@ -181,12 +181,11 @@ func TestOptionsValidate(t *testing.T) {
 		t.Errorf("zero options: %v", err)
 	}
 	_, err := New(nil, Store{}, Options{
-		FrameBytes: 100, Rounds: -1, Interval: -time.Second, StepTime: -1, Jitter: time.Hour,
+		PeerRate: -1, Refusals: -2, Interval: -time.Second, StepTime: -1,
 		Format: message.Format{Hash: 9},
 	})
 	for _, want := range []string{
-		"host is nil", "Snapshot", "FrameBytes 100 is below 4097", "Rounds -1", "Interval -1s", "StepTime -1ns",
-		"Jitter 1h0m0s is more", "unknown hash",
+		"host is nil", "Snapshot", "PeerRate -1", "Refusals -2", "Interval -1s", "StepTime -1ns", "unknown hash",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no word of %q in:\n%v", want, err)

@@ -19,7 +19,7 @@ type pair struct {
 
 func newPair(t *testing.T, began, answered *memStore, o Options) *pair {
 	p := &pair{t: t, now: time.Now(), stores: [numSides]*memStore{began, answered}}
-	o.Range, o.PeerRate, o.Now = time.Hour, 1000, func() time.Time { return p.now }
+	o.Range, o.PeerRate, o.now = time.Hour, 1000, func() time.Time { return p.now }
 	p.syncers = [numSides]*Syncer{pipeSyncer(t, began, o), pipeSyncer(t, answered, o)}
 	return p
 }

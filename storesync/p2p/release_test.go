@@ -18,8 +18,8 @@ func sessionBytes(t *testing.T, a, b *memStore) string {
 	synctest.Test(t, func(t *testing.T) { // the fake clock makes timestamps reproducible
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		const batch = 64 // Options.Batch of the sessions in the golden file
-		began, answered, rec := syncOverPipe(ctx, pipeSyncer(t, a, Options{Batch: batch}), pipeSyncer(t, b, Options{Batch: batch, ServeMessages: 2}), nil, Began)
+		const batch = 64 // Options.batch of the sessions in the golden file
+		began, answered, rec := syncOverPipe(ctx, pipeSyncer(t, a, Options{batch: batch}), pipeSyncer(t, b, Options{batch: batch, serveMessages: 2}), nil, Began)
 		if began.err != nil || answered.err != nil {
 			t.Fatal(began.err, answered.err)
 		}

@@ -117,12 +117,12 @@ func (s *session) initView() {
 }
 
 // countAlreadyStored counts a message that seemed to be missing on this side, but that the store has. This happens if
-// both stores hold messages on a topic that Store.Shown leaves out of the view. A comparison stops once Options.Ask
+// both stores hold messages on a topic that Store.Shown leaves out of the view. A comparison stops once Options.ask
 // messages seem to be missing. If the store has all of them, no session makes progress. So when the count reaches
-// Options.Ask, countAlreadyStored makes later sessions with the peer compare the whole store.
+// Options.ask, countAlreadyStored makes later sessions with the peer compare the whole store.
 func (s *session) countAlreadyStored() {
 	s.alreadyStored++
-	if s.alreadyStored == s.opts.Ask && !s.peerSendsTopics {
+	if s.alreadyStored == s.opts.ask && !s.peerSendsTopics {
 		s.roster.setCompareAllTopics(s.peer)
 	}
 }

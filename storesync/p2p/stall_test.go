@@ -137,7 +137,7 @@ func TestNoStallWarning(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := make(p2ptest.Log, 1000)
-			o := Options{Refusals: fewRefusals, Batch: 1, Logger: slog.New(log)}
+			o := Options{Refusals: fewRefusals, batch: 1, Logger: slog.New(log)}
 			p := newPair(t, stores[Began], stores[Answered], o)
 			for sessions := 0; p.sync().More; sessions++ {
 				if sessions == 40 {

@@ -25,7 +25,7 @@ func TestSweep(t *testing.T) {
 				}
 			}
 			stores[by], stores[1-by] = mine, old
-			p := newPair(t, stores[Began], stores[Answered], Options{Refusals: messages / 10, Batch: 8})
+			p := newPair(t, stores[Began], stores[Answered], Options{Refusals: messages / 10, batch: 8})
 			sweep := func() {
 				t.Helper()
 				for sessions := 0; p.sync().More; sessions++ {
@@ -61,7 +61,7 @@ func TestSweep(t *testing.T) {
 // A message with an old timestamp still reaches the peer if it is stored after a sweep has finished.
 func TestOldMessageStoredAfterSweepIsSynced(t *testing.T) {
 	mine, old := newStore().join("both"), newStore().fill("other", 0, 100)
-	p := newPair(t, mine, old, Options{Refusals: 20, Batch: 1})
+	p := newPair(t, mine, old, Options{Refusals: 20, batch: 1})
 	for i := range 2 {
 		for p.sync().More {
 		}
@@ -99,7 +99,7 @@ func TestShownLimitsOfferedTopics(t *testing.T) {
 	for _, held := range []int{0, 3000} {
 		mine := newStore().join("both", "hidden").fill("hidden", 0, 3000).fill("both", 4000, 4005)
 		old := newStore().fill("hidden", 0, held).fill("both", 4005, 4010)
-		p := newPair(t, mine, old, Options{Ask: 100})
+		p := newPair(t, mine, old, Options{ask: 100})
 		p.syncers[Began].store.Shown = func(peer.ID) []string { return []string{"both"} }
 		p.sync()
 		if r := p.sync(); r.More || mine.count("both") != 10 || old.count("both") != 10 || old.count("hidden") != held {

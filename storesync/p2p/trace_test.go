@@ -59,7 +59,7 @@ func (c recordedConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// One side's FrameBytes limits the frames of both sides, except for messages and scopes. That holds even if one store
+// One side's frameBytes limits the frames of both sides, except for messages and scopes. That holds even if one store
 // has 5000 messages and the other none (amethyst PR#3871).
 func TestFrameLimit(t *testing.T) {
 	for _, empty := range []Side{Began, Answered} {
@@ -68,7 +68,7 @@ func TestFrameLimit(t *testing.T) {
 				stores := [numSides]*memStore{storeOf(0, 5000), storeOf(0, 5000)}
 				stores[empty] = newStore()
 				var o [numSides]Options
-				o[small].FrameBytes = MinFrameBytes
+				o[small].frameBytes = minFrameBytes
 				ctx, cancel := context.WithTimeout(p2ptest.Deadline(t), time.Hour)
 				defer cancel()
 				a, b := pipeSyncer(t, stores[Began], o[Began]), pipeSyncer(t, stores[Answered], o[Answered])
@@ -83,8 +83,8 @@ func TestFrameLimit(t *testing.T) {
 						longest = max(longest, kindSize+len(body))
 					}
 				})
-				if longest > MinFrameBytes || longest < 1000 {
-					t.Errorf("the longest frame has %d bytes, limit %d", longest, MinFrameBytes)
+				if longest > minFrameBytes || longest < 1000 {
+					t.Errorf("the longest frame has %d bytes, limit %d", longest, minFrameBytes)
 				}
 			})
 		}
@@ -126,8 +126,8 @@ func TestTrace(t *testing.T) {
 	}{
 		{"both_ways", storeOf(0, 4), storeOf(2, 7), Options{}, Options{}},
 		{"equal", storeOf(0, 40), storeOf(0, 40), Options{}, Options{}},
-		{"batches", storeOf(0, 5), storeOf(5, 10), Options{Batch: 2}, Options{}},
-		{"enough", storeOf(0, 6), storeOf(6, 12), Options{ServeMessages: 3}, Options{ServeMessages: 4, Ask: 2}},
+		{"batches", storeOf(0, 5), storeOf(5, 10), Options{batch: 2}, Options{}},
+		{"enough", storeOf(0, 6), storeOf(6, 12), Options{serveMessages: 3}, Options{serveMessages: 4, ask: 2}},
 		{"refused", storeOf(0, 2), refusing, Options{}, Options{}},
 		{"topics", newStore().join("a", "b").fill("a", 0, 2).fill("b", 0, 2), newStore().join("b", "c").fill("b", 1, 3).fill("c", 0, 2), Options{}, Options{}},
 	} {

@@ -38,7 +38,7 @@ func TestRoundTrips(t *testing.T) {
 	for name, c := range map[string]struct {
 		empty Side
 		peer  Options
-	}{"fetch": {Began, Options{}}, "offer": {Answered, Options{}}, "fetch in small batches": {Began, Options{Batch: 64}}} {
+	}{"fetch": {Began, Options{}}, "offer": {Answered, Options{}}, "fetch in small batches": {Began, Options{batch: 64}}} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				p2ptest.NetworkOf(t).SetDefault(farLink)
@@ -143,7 +143,7 @@ func BenchmarkFarPeer(b *testing.B) {
 	testutil.Slow(b)
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
 		b.Run(name, func(b *testing.B) {
-			messages := defaults.Ask
+			messages := defaults.ask
 			for range b.N {
 				b.StopTimer()
 				began, answered := startUnequal(b, messages, empty, Options{})

@@ -89,7 +89,7 @@ func start(t *testing.T, o Options, beforeRun ...func(*Server)) fixture {
 	t.Helper()
 	f := fixture{serverRelay: newTestRelay(t), client: p2ptest.Host(t)}
 	o.Cluster = 7
-	o.Now = func() time.Time { return time.Unix(0, now) }
+	o.now = func() time.Time { return time.Unix(0, now) }
 	var err error
 	if f.Server, err = NewServer(f.serverRelay.host, f.serverRelay.Relay, o); err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ func TestMemoryBudget(t *testing.T) {
 // 503, but pages without message data are still served.
 func TestUnreadPageHoldsItsMemory(t *testing.T) {
 	t.Parallel()
-	f := start(t, rows(20, 100_000), Options{Memory: 3 << 20, Timeout: time.Hour})
+	f := start(t, rows(20, 100_000), Options{Memory: 3 << 20, timeout: time.Hour})
 	large := forward.Varint(2, 1)
 	unread := wiretest.Open(t, p2ptest.Host(t), f.host, Protocol)
 	wiretest.Send(t, unread, large.Frame())

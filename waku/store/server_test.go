@@ -169,8 +169,8 @@ func TestLocalQueryReturnsStatusError(t *testing.T) {
 }
 
 func TestNewServerRefuses(t *testing.T) {
-	_, err := NewServer(nil, nil, Options{RequestBurst: -1, Memory: -1, Timeout: -time.Second})
-	for _, want := range []string{"RequestBurst -1", "Memory -1", "Timeout -1s", "is nil"} {
+	_, err := NewServer(nil, nil, Options{RequestBurst: -1, Memory: -1})
+	for _, want := range []string{"RequestBurst -1", "Memory -1", "is nil"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
