@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/filter/internal/filterpb"
 	"github.com/msgpath/msgpath/internal/p2p/wire"
 	"github.com/msgpath/msgpath/message"
-	"github.com/msgpath/msgpath/message/pb"
 )
 
 func framed(t testing.TB, topic string, data []byte) []byte {
@@ -35,7 +35,7 @@ func FuzzFrame(f *testing.F) {
 		topic = strings.ToValidUTF8(topic, "?")
 		got := framed(t, topic, data)
 		var want bytes.Buffer
-		push := &pb.MessagePush{WakuMessage: data, PubsubTopic: &topic}
+		push := &filterpb.MessagePush{WakuMessage: data, PubsubTopic: &topic}
 		if _, err := protodelim.MarshalTo(&want, push); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func FuzzCutPush(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		topic, data, err := cutPush(b)
-		push := new(pb.MessagePush)
+		push := new(filterpb.MessagePush)
 		if protoErr := proto.Unmarshal(b, push); protoErr != nil {
 			if err == nil {
 				t.Fatalf("accepted %x, which is refused: %v", b, protoErr)

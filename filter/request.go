@@ -11,9 +11,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/msgpath/msgpath/filter/internal/filterpb"
 	"github.com/msgpath/msgpath/internal/p2p/address"
 	"github.com/msgpath/msgpath/internal/p2p/wire"
-	"github.com/msgpath/msgpath/message/pb"
 )
 
 // refusal is the error of a request that is refused.
@@ -34,7 +34,7 @@ var errNoSubscriptions = refuse(RefuseUnknown, "peer has no subscriptions")
 // answer applies a request and writes the answer. A malformed request is answered too. A
 // peer that subscribes for the first time gets a pusher goroutine, whose context derives from pushCtx.
 func (s *Server) answer(pushCtx context.Context, in wire.Request, w io.Writer) error {
-	req := new(pb.FilterSubscribeRequest)
+	req := new(filterpb.FilterSubscribeRequest)
 	err := in.Err
 	if err == nil {
 		err = unmarshal(in.Body, req)
@@ -68,7 +68,7 @@ func (s *Server) countAndBuildStatus(id string, err error) wire.Status {
 // applyRequest does what a peer asks for. An error is a *refusal, and means that no part of the request was applied.
 // A refused request may still have removed a peer whose subscriptions had expired.
 func (s *Server) applyRequest(
-	pushCtx context.Context, from peer.ID, req *pb.FilterSubscribeRequest, now time.Time,
+	pushCtx context.Context, from peer.ID, req *filterpb.FilterSubscribeRequest, now time.Time,
 ) error {
 	if req.GetRequestId() == "" {
 		return refuse(RefuseInvalid, "request id is empty")
@@ -82,19 +82,19 @@ func (s *Server) applyRequest(
 	}
 	kind := req.GetFilterSubscribeType()
 	switch kind {
-	case pb.FilterSubscribeRequest_SUBSCRIBER_PING:
+	case filterpb.FilterSubscribeRequest_SUBSCRIBER_PING:
 		if sub == nil {
 			return errNoSubscriptions
 		}
 		sub.refreshedAt = now
 		return nil
-	case pb.FilterSubscribeRequest_UNSUBSCRIBE_ALL:
+	case filterpb.FilterSubscribeRequest_UNSUBSCRIBE_ALL:
 		if sub == nil {
 			return errNoSubscriptions
 		}
 		s.remove(sub, RemoveUnsubscribed)
 		return nil
-	case pb.FilterSubscribeRequest_SUBSCRIBE, pb.FilterSubscribeRequest_UNSUBSCRIBE:
+	case filterpb.FilterSubscribeRequest_SUBSCRIBE, filterpb.FilterSubscribeRequest_UNSUBSCRIBE:
 	default:
 		return refuse(RefuseInvalid, "filter subscribe type %d is unknown", kind)
 	}
@@ -102,7 +102,7 @@ func (s *Server) applyRequest(
 		return refuse(RefuseInvalid, "%v", err)
 	}
 	topics := criteria(req.GetPubsubTopic(), req.GetContentTopics())
-	if kind == pb.FilterSubscribeRequest_UNSUBSCRIBE {
+	if kind == filterpb.FilterSubscribeRequest_UNSUBSCRIBE {
 		return s.unsubscribe(sub, topics)
 	}
 	return s.subscribe(pushCtx, from, sub, topics, now)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/node/internal/metadata"
 	"github.com/msgpath/msgpath/waku/lightpush"
-	"github.com/msgpath/msgpath/waku/metadata"
 	"github.com/msgpath/msgpath/waku/store"
 )
 

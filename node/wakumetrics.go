@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/msgpath/msgpath/filter"
-	"github.com/msgpath/msgpath/waku/metadata"
+	"github.com/msgpath/msgpath/node/internal/metadata"
 )
 
 // Descriptions of the metrics that only a node in a Waku network has.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/testutil/leaktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
-	"github.com/msgpath/msgpath/waku/metadata"
+	"github.com/msgpath/msgpath/node/internal/metadata"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -4,8 +4,8 @@
 //
 // A [Service] sends a request to each peer when a connection is made, whoever dialled, and answers the peer's own
 // request. Both request and answer carry the sender's cluster and shards. When the node's shards change, the Service
-// announces them within a second, by sending all peers another request. The Service emits an [Announcement] for the
-// metadata that it receives.
+// announces them within a second, by sending all peers another request. The Service emits a [waku.ShardsAnnounced]
+// for the metadata that it receives.
 //
 // A peer of another cluster is disconnected. One that names no cluster counts as being in cluster 0.
 // All others stay connected: peers with other shards, light clients, which name no shards, and peers that do not

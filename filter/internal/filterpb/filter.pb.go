@@ -7,9 +7,9 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: message/pb/filter.proto
+// source: filter/internal/filterpb/filter.proto
 
-package pb
+package filterpb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -62,11 +62,11 @@ func (x FilterSubscribeRequest_FilterSubscribeType) String() string {
 }
 
 func (FilterSubscribeRequest_FilterSubscribeType) Descriptor() protoreflect.EnumDescriptor {
-	return file_message_pb_filter_proto_enumTypes[0].Descriptor()
+	return file_filter_internal_filterpb_filter_proto_enumTypes[0].Descriptor()
 }
 
 func (FilterSubscribeRequest_FilterSubscribeType) Type() protoreflect.EnumType {
-	return &file_message_pb_filter_proto_enumTypes[0]
+	return &file_filter_internal_filterpb_filter_proto_enumTypes[0]
 }
 
 func (x FilterSubscribeRequest_FilterSubscribeType) Number() protoreflect.EnumNumber {
@@ -75,7 +75,7 @@ func (x FilterSubscribeRequest_FilterSubscribeType) Number() protoreflect.EnumNu
 
 // Deprecated: Use FilterSubscribeRequest_FilterSubscribeType.Descriptor instead.
 func (FilterSubscribeRequest_FilterSubscribeType) EnumDescriptor() ([]byte, []int) {
-	return file_message_pb_filter_proto_rawDescGZIP(), []int{0, 0}
+	return file_filter_internal_filterpb_filter_proto_rawDescGZIP(), []int{0, 0}
 }
 
 // On /vac/waku/filter-subscribe/2.0.0-beta1.
@@ -91,7 +91,7 @@ type FilterSubscribeRequest struct {
 
 func (x *FilterSubscribeRequest) Reset() {
 	*x = FilterSubscribeRequest{}
-	mi := &file_message_pb_filter_proto_msgTypes[0]
+	mi := &file_filter_internal_filterpb_filter_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -103,7 +103,7 @@ func (x *FilterSubscribeRequest) String() string {
 func (*FilterSubscribeRequest) ProtoMessage() {}
 
 func (x *FilterSubscribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_message_pb_filter_proto_msgTypes[0]
+	mi := &file_filter_internal_filterpb_filter_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -116,7 +116,7 @@ func (x *FilterSubscribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSubscribeRequest.ProtoReflect.Descriptor instead.
 func (*FilterSubscribeRequest) Descriptor() ([]byte, []int) {
-	return file_message_pb_filter_proto_rawDescGZIP(), []int{0}
+	return file_filter_internal_filterpb_filter_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *FilterSubscribeRequest) GetRequestId() string {
@@ -158,7 +158,7 @@ type FilterSubscribeResponse struct {
 
 func (x *FilterSubscribeResponse) Reset() {
 	*x = FilterSubscribeResponse{}
-	mi := &file_message_pb_filter_proto_msgTypes[1]
+	mi := &file_filter_internal_filterpb_filter_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +170,7 @@ func (x *FilterSubscribeResponse) String() string {
 func (*FilterSubscribeResponse) ProtoMessage() {}
 
 func (x *FilterSubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_message_pb_filter_proto_msgTypes[1]
+	mi := &file_filter_internal_filterpb_filter_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +183,7 @@ func (x *FilterSubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSubscribeResponse.ProtoReflect.Descriptor instead.
 func (*FilterSubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_message_pb_filter_proto_rawDescGZIP(), []int{1}
+	return file_filter_internal_filterpb_filter_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *FilterSubscribeResponse) GetRequestId() string {
@@ -218,7 +218,7 @@ type MessagePush struct {
 
 func (x *MessagePush) Reset() {
 	*x = MessagePush{}
-	mi := &file_message_pb_filter_proto_msgTypes[2]
+	mi := &file_filter_internal_filterpb_filter_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +230,7 @@ func (x *MessagePush) String() string {
 func (*MessagePush) ProtoMessage() {}
 
 func (x *MessagePush) ProtoReflect() protoreflect.Message {
-	mi := &file_message_pb_filter_proto_msgTypes[2]
+	mi := &file_filter_internal_filterpb_filter_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +243,7 @@ func (x *MessagePush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagePush.ProtoReflect.Descriptor instead.
 func (*MessagePush) Descriptor() ([]byte, []int) {
-	return file_message_pb_filter_proto_rawDescGZIP(), []int{2}
+	return file_filter_internal_filterpb_filter_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MessagePush) GetWakuMessage() []byte {
@@ -260,11 +260,11 @@ func (x *MessagePush) GetPubsubTopic() string {
 	return ""
 }
 
-var File_message_pb_filter_proto protoreflect.FileDescriptor
+var File_filter_internal_filterpb_filter_proto protoreflect.FileDescriptor
 
-const file_message_pb_filter_proto_rawDesc = "" +
+const file_filter_internal_filterpb_filter_proto_rawDesc = "" +
 	"\n" +
-	"\x17message/pb/filter.proto\x12\x11msgpath.filter.v1\"\xeb\x02\n" +
+	"%filter/internal/filterpb/filter.proto\x12\x11msgpath.filter.v1\"\xeb\x02\n" +
 	"\x16FilterSubscribeRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12q\n" +
@@ -290,29 +290,29 @@ const file_message_pb_filter_proto_rawDesc = "" +
 	"\vMessagePush\x12!\n" +
 	"\fwaku_message\x18\x01 \x01(\fR\vwakuMessage\x12&\n" +
 	"\fpubsub_topic\x18\x02 \x01(\tH\x00R\vpubsubTopic\x88\x01\x01B\x0f\n" +
-	"\r_pubsub_topicB'Z%github.com/msgpath/msgpath/message/pbb\x06proto3"
+	"\r_pubsub_topicB5Z3github.com/msgpath/msgpath/filter/internal/filterpbb\x06proto3"
 
 var (
-	file_message_pb_filter_proto_rawDescOnce sync.Once
-	file_message_pb_filter_proto_rawDescData []byte
+	file_filter_internal_filterpb_filter_proto_rawDescOnce sync.Once
+	file_filter_internal_filterpb_filter_proto_rawDescData []byte
 )
 
-func file_message_pb_filter_proto_rawDescGZIP() []byte {
-	file_message_pb_filter_proto_rawDescOnce.Do(func() {
-		file_message_pb_filter_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_message_pb_filter_proto_rawDesc), len(file_message_pb_filter_proto_rawDesc)))
+func file_filter_internal_filterpb_filter_proto_rawDescGZIP() []byte {
+	file_filter_internal_filterpb_filter_proto_rawDescOnce.Do(func() {
+		file_filter_internal_filterpb_filter_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_filter_internal_filterpb_filter_proto_rawDesc), len(file_filter_internal_filterpb_filter_proto_rawDesc)))
 	})
-	return file_message_pb_filter_proto_rawDescData
+	return file_filter_internal_filterpb_filter_proto_rawDescData
 }
 
-var file_message_pb_filter_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_message_pb_filter_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
-var file_message_pb_filter_proto_goTypes = []any{
+var file_filter_internal_filterpb_filter_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_filter_internal_filterpb_filter_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_filter_internal_filterpb_filter_proto_goTypes = []any{
 	(FilterSubscribeRequest_FilterSubscribeType)(0), // 0: msgpath.filter.v1.FilterSubscribeRequest.FilterSubscribeType
 	(*FilterSubscribeRequest)(nil),                  // 1: msgpath.filter.v1.FilterSubscribeRequest
 	(*FilterSubscribeResponse)(nil),                 // 2: msgpath.filter.v1.FilterSubscribeResponse
 	(*MessagePush)(nil),                             // 3: msgpath.filter.v1.MessagePush
 }
-var file_message_pb_filter_proto_depIdxs = []int32{
+var file_filter_internal_filterpb_filter_proto_depIdxs = []int32{
 	0, // 0: msgpath.filter.v1.FilterSubscribeRequest.filter_subscribe_type:type_name -> msgpath.filter.v1.FilterSubscribeRequest.FilterSubscribeType
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
@@ -321,30 +321,30 @@ var file_message_pb_filter_proto_depIdxs = []int32{
 	0, // [0:1] is the sub-list for field type_name
 }
 
-func init() { file_message_pb_filter_proto_init() }
-func file_message_pb_filter_proto_init() {
-	if File_message_pb_filter_proto != nil {
+func init() { file_filter_internal_filterpb_filter_proto_init() }
+func file_filter_internal_filterpb_filter_proto_init() {
+	if File_filter_internal_filterpb_filter_proto != nil {
 		return
 	}
-	file_message_pb_filter_proto_msgTypes[0].OneofWrappers = []any{}
-	file_message_pb_filter_proto_msgTypes[1].OneofWrappers = []any{}
-	file_message_pb_filter_proto_msgTypes[2].OneofWrappers = []any{}
+	file_filter_internal_filterpb_filter_proto_msgTypes[0].OneofWrappers = []any{}
+	file_filter_internal_filterpb_filter_proto_msgTypes[1].OneofWrappers = []any{}
+	file_filter_internal_filterpb_filter_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_message_pb_filter_proto_rawDesc), len(file_message_pb_filter_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_filter_internal_filterpb_filter_proto_rawDesc), len(file_filter_internal_filterpb_filter_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_message_pb_filter_proto_goTypes,
-		DependencyIndexes: file_message_pb_filter_proto_depIdxs,
-		EnumInfos:         file_message_pb_filter_proto_enumTypes,
-		MessageInfos:      file_message_pb_filter_proto_msgTypes,
+		GoTypes:           file_filter_internal_filterpb_filter_proto_goTypes,
+		DependencyIndexes: file_filter_internal_filterpb_filter_proto_depIdxs,
+		EnumInfos:         file_filter_internal_filterpb_filter_proto_enumTypes,
+		MessageInfos:      file_filter_internal_filterpb_filter_proto_msgTypes,
 	}.Build()
-	File_message_pb_filter_proto = out.File
-	file_message_pb_filter_proto_goTypes = nil
-	file_message_pb_filter_proto_depIdxs = nil
+	File_filter_internal_filterpb_filter_proto = out.File
+	file_filter_internal_filterpb_filter_proto_goTypes = nil
+	file_filter_internal_filterpb_filter_proto_depIdxs = nil
 }
