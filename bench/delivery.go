@@ -1,16 +1,13 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 
 	runner "github.com/msgpath/msgpath/bench/internal/inbox"
-	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -114,13 +111,9 @@ func validateDatabase(name string) error {
 }
 
 func inboxHarness(database string, progress io.Writer) runner.Harness {
-	environment := machine.ReadEnvironment(nil, slog.LevelInfo)
+	commit, cpu := CommitAndCPU()
 	return runner.Harness{
-		Database: database, Commit: cmp.Or(environment["commit"], "unknown"), CPU: environment["cpu"],
+		Database: database, Commit: commit, CPU: cpu,
 		Progress: func(steps int) runner.Progress { return NewProgress(progress, steps) },
-		SQLiteFile: func() (string, func() error, error) {
-			name, remove, err := Options{Archive: database}.prepareArchive()
-			return strings.TrimPrefix(name, "sqlite:"), remove, err
-		},
 	}
 }

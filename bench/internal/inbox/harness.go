@@ -15,8 +15,6 @@ type Harness struct {
 	Database    string
 	Commit, CPU string // the commit that was built and the CPU model, which are copied into the results
 
-	// SQLiteFile returns a path that does not exist yet, and a function that removes the database at that path.
-	SQLiteFile func() (path string, remove func() error, err error)
 	// Progress starts a progress display with the given number of steps.
 	Progress func(steps int) Progress
 }
