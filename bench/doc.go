@@ -46,9 +46,6 @@
 // A run in which a message was lost, duplicated or altered is invalid. It is recorded with
 // the reason, and has neither counts nor times.
 //
-// [BaselineOptions] and [SustainedOptions] benchmark the inbox of package delivery, not the relay. They run
-// in a fixed order, on SQLite and on PostgreSQL.
-//
 // This package does not write result files, print tables or judge results; package verdict and the
 // msgpath command do. [Run] may be interrupted by its context at any time and leaves nothing running.
 package bench

@@ -9,7 +9,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/msgpath/msgpath/bench/internal/latency"
+	"github.com/msgpath/msgpath/internal/base/latency"
 	"github.com/msgpath/msgpath/verdict"
 )
 

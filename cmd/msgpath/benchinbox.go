@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/inboxbench"
 	"github.com/msgpath/msgpath/internal/judge/outcome"
 	"github.com/msgpath/msgpath/internal/text/escape"
 	"github.com/msgpath/msgpath/verdict"
@@ -32,7 +32,7 @@ type inboxCommand struct {
 // Run prints the result as JSON.
 func (c *inboxCommand) Run(ctx context.Context, out *output) error {
 	c.unsetPostgresEnv()
-	runs, err := bench.BaselineOptions{
+	runs, err := inboxbench.BaselineOptions{
 		Database: c.Database, Runs: c.Runs, Iterations: c.Iterations, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
 	if err := printInbox(ctx, out, err, runs...); err != nil || !c.Strict {
@@ -69,7 +69,7 @@ type sustainedCommand struct {
 // Run prints the result as JSON.
 func (c *sustainedCommand) Run(ctx context.Context, out *output) error {
 	c.unsetPostgresEnv()
-	run, err := bench.SustainedOptions{
+	run, err := inboxbench.SustainedOptions{
 		Database: c.Database, Seconds: c.Seconds, RecoverySeconds: c.RecoverySeconds, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
 	return printInbox(ctx, out, err, run)

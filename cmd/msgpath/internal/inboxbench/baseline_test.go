@@ -1,4 +1,4 @@
-package inbox
+package inboxbench
 
 import (
 	"bytes"

@@ -1,5 +1,5 @@
-// Package inbox benchmarks the inbox of package delivery on SQLite and PostgreSQL. bench.BaselineOptions and
-// bench.SustainedOptions validate the parameters, and then run this package's Baseline and Sustained.
+// Package inboxbench benchmarks the inbox of package delivery on SQLite and PostgreSQL. BaselineOptions and
+// SustainedOptions validate the parameters, and then run this package's Baseline and Sustained.
 //
 // Every scenario gets a new database and removes it afterwards. Results have the format of package verdict/inbox,
 // not verdict.Record.
@@ -10,4 +10,4 @@
 //   - A receipt is the inbox's record of an accepted message, by which it recognises duplicates.
 //   - A control is a simpler implementation of the same work, with which the inbox is compared.
 //   - The published benchmarks are those of @nestarc/inbox, an inbox for Node.js. This package uses their parameters.
-package inbox
+package inboxbench

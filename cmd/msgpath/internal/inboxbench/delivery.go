@@ -1,4 +1,4 @@
-package bench
+package inboxbench
 
 import (
 	"context"
@@ -7,15 +7,8 @@ import (
 	"io"
 	"strings"
 
-	runner "github.com/msgpath/msgpath/bench/internal/inbox"
+	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/verdict/inbox"
-)
-
-// Databases for the delivery benchmarks, in addition to [Disk], sqlite:FILE and the URL of a
-// PostgreSQL server. Each scenario gets a new database, which is removed afterwards.
-const (
-	PostgresDisk   = runner.PostgresDisk   // a server that the benchmark starts, on disk and with fsync
-	PostgresMemory = runner.PostgresMemory // a server that the benchmark starts, on tmpfs
 )
 
 // Defaults of [BaselineOptions].
@@ -27,7 +20,7 @@ const (
 // BaselineOptions configure the throughput benchmark of the inbox in package delivery. The inbox stores ("accepts")
 // each incoming message in a database, and later runs a handler that completes the message.
 type BaselineOptions struct {
-	Database   string    // [Disk], sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
+	Database   string    // disk, sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
 	Runs       int       // number of times that each scenario is run
 	Iterations int       // messages accepted in a scenario
 	Retained   []int     // numbers of completed messages to preload; each adds two scenarios
@@ -57,7 +50,7 @@ func (o BaselineOptions) Run(ctx context.Context) ([]inbox.Baseline, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	return runner.Baseline{Harness: inboxHarness(o.Database, o.Progress), Runs: o.Runs, Iterations: o.Iterations, Retained: o.Retained}.Run(ctx)
+	return Baseline{Harness: inboxHarness(o.Database, o.Progress), Runs: o.Runs, Iterations: o.Iterations, Retained: o.Retained}.Run(ctx)
 }
 
 // Defaults of [SustainedOptions].
@@ -97,23 +90,23 @@ func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
 	if err := o.Validate(); err != nil {
 		return inbox.Sustained{}, err
 	}
-	return runner.Sustained{Harness: inboxHarness(o.Database, o.Progress), Seconds: o.Seconds, RecoverySeconds: o.RecoverySeconds, Retained: o.Retained}.Run(ctx)
+	return Sustained{Harness: inboxHarness(o.Database, o.Progress), Seconds: o.Seconds, RecoverySeconds: o.RecoverySeconds, Retained: o.Retained}.Run(ctx)
 }
 
 func validateDatabase(name string) error {
 	file, isFile := strings.CutPrefix(name, "sqlite:")
 	switch {
-	case name == Disk, name == PostgresDisk, name == PostgresMemory, isFile && file != "" && file[0] != ':',
+	case name == sqliteDisk, name == PostgresDisk, name == PostgresMemory, isFile && file != "" && file[0] != ':',
 		strings.HasPrefix(name, "postgres://"), strings.HasPrefix(name, "postgresql://"):
 		return nil
 	}
-	return fmt.Errorf("bench: --database must be %s, sqlite:FILE, %s, %s or postgres://USER@HOST/DATABASE, got %q", Disk, PostgresDisk, PostgresMemory, name)
+	return fmt.Errorf("bench: --database must be %s, sqlite:FILE, %s, %s or postgres://USER@HOST/DATABASE, got %q", sqliteDisk, PostgresDisk, PostgresMemory, name)
 }
 
-func inboxHarness(database string, progress io.Writer) runner.Harness {
-	commit, cpu := CommitAndCPU()
-	return runner.Harness{
+func inboxHarness(database string, progress io.Writer) Harness {
+	commit, cpu := bench.CommitAndCPU()
+	return Harness{
 		Database: database, Commit: commit, CPU: cpu,
-		Progress: func(steps int) runner.Progress { return NewProgress(progress, steps) },
+		Progress: func(steps int) Progress { return bench.NewProgress(progress, steps) },
 	}
 }

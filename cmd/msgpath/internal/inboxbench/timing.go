@@ -1,4 +1,4 @@
-package inbox
+package inboxbench
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/msgpath/msgpath/bench/internal/latency"
+	"github.com/msgpath/msgpath/internal/base/latency"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
