@@ -32,7 +32,7 @@ type inboxCommand struct {
 // Run prints the result as JSON.
 func (c *inboxCommand) Run(ctx context.Context, out *output) error {
 	c.unsetPostgresEnv()
-	runs, err := inboxbench.BaselineOptions{
+	runs, err := inboxbench.Baseline{
 		Database: c.Database, Runs: c.Runs, Iterations: c.Iterations, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
 	if err := printInbox(ctx, out, err, runs...); err != nil || !c.Strict {
@@ -69,7 +69,7 @@ type sustainedCommand struct {
 // Run prints the result as JSON.
 func (c *sustainedCommand) Run(ctx context.Context, out *output) error {
 	c.unsetPostgresEnv()
-	run, err := inboxbench.SustainedOptions{
+	run, err := inboxbench.Sustained{
 		Database: c.Database, Seconds: c.Seconds, RecoverySeconds: c.RecoverySeconds, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
 	return printInbox(ctx, out, err, run)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	sqlitedriver "modernc.org/sqlite"
 
+	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/delivery"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -36,27 +38,52 @@ const (
 // insertEffect inserts a message's effect: the row that shows that the message was handled.
 const insertEffect = "INSERT INTO effects (message) VALUES ($1)"
 
+// Defaults of the flags that set [Baseline].
+const (
+	DefaultIterations = 500
+	DefaultRetained   = 10_000
+)
+
 // Baseline is the throughput benchmark of package delivery's inbox. It accepts messages (stores them in the database),
 // and then runs their handlers. Its scenarios differ in the share of duplicates, and in how many receipts (the inbox's
 // records of accepted messages) are loaded beforehand.
 type Baseline struct {
-	Harness
-	Runs       int   // how many times all scenarios are run
-	Iterations int   // Accept calls per scenario
-	Retained   []int // numbers of receipts to preload; each is run with no duplicates and with 90 % duplicates
+	Database   string    // disk, sqlite:FILE, postgres:private, postgres:tmpfs or the URL of a PostgreSQL server
+	Runs       int       // how many times all scenarios are run
+	Iterations int       // Accept calls per scenario
+	Retained   []int     // numbers of receipts to preload; each is run with no duplicates and with 90 % duplicates
+	Progress   io.Writer // receives the progress display; may be nil
 }
 
-// Run returns one result per run.
-func (o Baseline) Run(ctx context.Context) ([]result.Baseline, error) {
-	if !o.onPostgres() {
-		return measureBaseline(ctx, o, sqliteFiles{o.Harness}.open)
+// Validate reports everything wrong with o.
+func (o Baseline) Validate() error {
+	errs := []error{validateDatabase(o.Database)}
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("bench: "+format, args...)) }
+	if o.Runs < 1 {
+		bad("--runs must be at least 1, got %d", o.Runs)
 	}
-	server, err := startPostgres(ctx, o.Harness)
-	if err != nil {
+	if o.Iterations < 10 {
+		bad("--iterations must be at least 10, got %d: one scenario sends each message ten times", o.Iterations)
+	}
+	for _, n := range o.Retained {
+		if n < 1 {
+			bad("--retained must be at least 1, got %d: fresh_unique already covers an empty inbox", n)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Run validates o, and returns one result per run.
+func (o Baseline) Run(ctx context.Context) ([]result.Baseline, error) {
+	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	runs, err := measureBaseline(ctx, o, server.open)
-	return runs, errors.Join(err, server.close())
+	if !isPostgres(o.Database) {
+		return measureBaseline(ctx, o, sqliteFiles{o.Database}.open)
+	}
+	return withPostgres(ctx, o.Database, func(server postgresServer) ([]result.Baseline, error) {
+		return measureBaseline(ctx, o, server.open)
+	})
 }
 
 // scenario holds the parameters that differ between the scenarios of a Baseline.
@@ -80,11 +107,12 @@ func measureBaseline[Tx any](
 	ctx context.Context, o Baseline, open openStoreFunc[Tx],
 ) (runs []result.Baseline, err error) {
 	scenarios := o.scenarios()
-	progress := o.Progress(o.Runs * (len(scenarios) + 1))
+	commit, _ := bench.CommitAndCPU()
+	progress := bench.NewProgress(o.Progress, o.Runs*(len(scenarios)+1))
 	defer progress.Done()
 	for range o.Runs {
 		run := result.Baseline{
-			PackageVersion: o.Commit,
+			PackageVersion: commit,
 			Metadata: result.BaselineMetadata{
 				ConnectionMax: baselineConnections, FixtureAdminConnectionMax: observerConnections,
 				AcceptConcurrency: baselineCallers, WorkerConcurrency: baselineWorkers,

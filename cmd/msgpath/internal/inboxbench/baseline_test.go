@@ -19,30 +19,18 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(postgrestest.Main(m).Run()) }
 
-type noProgress struct{}
-
-func (noProgress) Step(string) {}
-func (noProgress) Done()       {}
-
-func harness(database string) Harness {
-	return Harness{
-		Database: database, Commit: "test", CPU: "test",
-		Progress: func(int) Progress { return noProgress{} },
-	}
-}
-
 // forEachDatabase runs test with an SQLite file and with a PostgreSQL server, and requires that it leaves
 // no database and no file behind.
-func forEachDatabase(t *testing.T, test func(t *testing.T, h Harness)) {
+func forEachDatabase(t *testing.T, test func(t *testing.T, database string)) {
 	t.Run("sqlite", func(t *testing.T) {
 		dir := t.TempDir()
 		t.Setenv("TMPDIR", dir)
-		test(t, harness("disk"))
+		test(t, sqliteDisk)
 		requireEmpty(t, dir)
 	})
 	t.Run("postgres", func(t *testing.T) {
 		url := postgrestest.Database(t)
-		test(t, harness(url))
+		test(t, url)
 		conn, err := pgx.Connect(t.Context(), url)
 		if err != nil {
 			t.Fatal(err)
@@ -64,8 +52,8 @@ func requireEmpty(t *testing.T, dir string) {
 
 func TestBaseline(t *testing.T) {
 	testutil.Slow(t)
-	forEachDatabase(t, func(t *testing.T, h Harness) {
-		o := Baseline{Harness: h, Runs: 1, Iterations: 20, Retained: []int{30}}
+	forEachDatabase(t, func(t *testing.T, database string) {
+		o := Baseline{Database: database, Runs: 1, Iterations: 20, Retained: []int{30}}
 		runs, err := o.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -110,7 +98,8 @@ func TestWrongEffects(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r result.BaselineScenario
-			if err := withStore(t.Context(), sqliteFiles{harness("disk")}.open, baselineConnections, func(db *inboxStore[*sql.Tx]) (err error) {
+			open := sqliteFiles{sqliteDisk}.open
+			if err := withStore(t.Context(), open, baselineConnections, func(db *inboxStore[*sql.Tx]) (err error) {
 				write := db.execInTx
 				db.execInTx = func(ctx context.Context, tx *sql.Tx, query string, args ...any) error {
 					if query == insertEffect && args[0] == int64(7) {
@@ -145,37 +134,22 @@ func TestInterruptedPrivateServer(t *testing.T) {
 	t.Setenv("TMPDIR", dir)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	server, err := startPostgres(ctx, harness(PostgresDisk))
-	if err != nil {
-		t.Fatal(err)
-	}
-	open := func(ctx context.Context, connections int) (*inboxStore[pgx.Tx], error) {
-		db, err := server.open(ctx, connections)
-		if err == nil {
-			write := db.execInTx
-			db.execInTx = func(ctx context.Context, tx pgx.Tx, query string, args ...any) error {
-				interrupt() // the first handler to run cancels the benchmark
-				return write(ctx, tx, query, args...)
+	_, err = withPostgres(ctx, postgresDisk, func(server postgresServer) (result.Sustained, error) {
+		open := func(ctx context.Context, connections int) (*inboxStore[pgx.Tx], error) {
+			db, err := server.open(ctx, connections)
+			if err == nil {
+				write := db.execInTx
+				db.execInTx = func(ctx context.Context, tx pgx.Tx, query string, args ...any) error {
+					interrupt() // the first handler to run cancels the benchmark
+					return write(ctx, tx, query, args...)
+				}
 			}
+			return db, err
 		}
-		return db, err
-	}
-	_, err = measureSustained(ctx, Sustained{Harness: server.Harness, Seconds: 10, RecoverySeconds: 10}, open)
-	if !errors.Is(err, context.Canceled) || server.close() != nil {
+		return measureSustained(ctx, Sustained{Seconds: 10, RecoverySeconds: 10}, open)
+	})
+	if !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v, want %v", err, context.Canceled)
-	}
-	requireEmpty(t, dir)
-
-	// Run must close the server itself. It calls Progress once the server has started.
-	ctx, interrupt = context.WithCancel(t.Context())
-	defer interrupt()
-	o := Sustained{Harness: server.Harness, Seconds: 10}
-	o.Progress = func(int) Progress {
-		interrupt()
-		return noProgress{}
-	}
-	if _, err := o.Run(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("Run: %v, want %v", err, context.Canceled)
 	}
 	requireEmpty(t, dir)
 }

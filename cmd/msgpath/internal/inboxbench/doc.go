@@ -1,5 +1,5 @@
-// Package inboxbench benchmarks the inbox of package delivery on SQLite and PostgreSQL. BaselineOptions and
-// SustainedOptions validate the parameters, and then run this package's Baseline and Sustained.
+// Package inboxbench benchmarks the inbox of package delivery on SQLite and PostgreSQL. [Baseline] is msgpath bench
+// inbox, and [Sustained] is msgpath bench sustained. Both run their scenarios in a fixed order.
 //
 // Every scenario gets a new database and removes it afterwards. Results have the format of package verdict/inbox,
 // not verdict.Record.

@@ -18,12 +18,6 @@ import (
 	"github.com/msgpath/msgpath/internal/process/pgserver"
 )
 
-// Values of [Harness.Database] that make the benchmark start a PostgreSQL server of its own.
-const (
-	PostgresDisk   = "postgres:private" // the server's files are on disk
-	PostgresMemory = "postgres:tmpfs"   // the server's files are in tmpfsDir
-)
-
 const (
 	tmpfsDir            = "/dev/shm"
 	serverCPUs          = 2
@@ -32,26 +26,25 @@ const (
 
 // postgresServer is the PostgreSQL server on which the benchmarks create their databases.
 type postgresServer struct {
-	Harness
 	url             string
 	storage, limits string // texts for the Storage and ServerLimits of result.Environment
-	close           func() error
 }
 
-// startPostgres starts a server if h.Database is PostgresDisk or PostgresMemory. Otherwise it returns the running
-// server whose URL is h.Database. startPostgres is not a method of Harness, because each package that uses Harness
-// would then compile the generic type inboxStore again.
-func startPostgres(ctx context.Context, h Harness) (postgresServer, error) {
-	server := postgresServer{Harness: h, url: h.Database, storage: "server of --database", limits: "not known", close: func() error { return nil }}
+// withPostgres calls measure with the server that database names. For postgresDisk and postgresMemory it starts that
+// server, and removes it afterwards. Any other database is the URL of a running server.
+func withPostgres[Result any](
+	ctx context.Context, database string, measure func(postgresServer) (Result, error),
+) (r Result, err error) {
+	server := postgresServer{url: database, storage: "server of --database", limits: "not known"}
 	options := pgserver.Options{Sync: true}
-	switch h.Database {
-	case PostgresDisk:
+	switch database {
+	case postgresDisk:
 		server.storage = "directory on disk, reached by a Unix socket"
-	case PostgresMemory:
+	case postgresMemory:
 		server.storage = "tmpfs, reached by a Unix socket"
 		options.Folder = tmpfsDir
 	default:
-		return server, nil
+		return measure(server)
 	}
 	server.limits = "no CPU or memory limit"
 	if runtime.GOOS == "linux" {
@@ -60,11 +53,11 @@ func startPostgres(ctx context.Context, h Harness) (postgresServer, error) {
 	}
 	privateServer, err := options.Launch(ctx)
 	if err != nil {
-		return server, err
+		return r, err
 	}
 	server.url = privateServer.URL()
-	server.close = privateServer.Close
-	return server, nil
+	r, err = measure(server)
+	return r, errors.Join(err, privateServer.Close())
 }
 
 // open creates a database with a random name on the server. connections is the size of the pool for the measured work.
@@ -130,7 +123,7 @@ func (p postgresServer) open(ctx context.Context, connections int) (s *inboxStor
 			pg_wal_lsn_diff(pg_current_wal_lsn(), '` + startLSN + `')::bigint
 			FROM pg_class WHERE relkind = 'r' AND relname LIKE 'delivery%'`,
 		serialType:  "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
-		environment: p.environment("github.com/jackc/pgx/v5"),
+		environment: describeEnvironment("github.com/jackc/pgx/v5"),
 	}
 	s.close = func() error { return errors.Join(s.observerDB.Close(), closeAll()) }
 	s.environment.Storage = p.storage

@@ -9,14 +9,14 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 )
 
-// sqliteFiles opens SQLite databases for a Harness. It is a separate type so that no method of Harness has the generic
-// type inboxStore in its signature. Otherwise each package that uses Harness would compile inboxStore again, and with
-// it all of package delivery.
-type sqliteFiles struct{ Harness }
+// sqliteFiles opens the SQLite databases of a benchmark.
+type sqliteFiles struct {
+	database string // see newSQLiteFile
+}
 
 // open creates a database in a new file. connections is the size of the pool for the measured work.
-func (h sqliteFiles) open(ctx context.Context, connections int) (*inboxStore[*sql.Tx], error) {
-	file, remove, err := newSQLiteFile(h.Database)
+func (f sqliteFiles) open(ctx context.Context, connections int) (*inboxStore[*sql.Tx], error) {
+	file, remove, err := newSQLiteFile(f.database)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (h sqliteFiles) open(ctx context.Context, connections int) (*inboxStore[*sq
 		sizeQuery: `SELECT sum(d.pgsize) FILTER (WHERE s.type = 'table'), sum(d.pgsize) FILTER (WHERE s.type = 'index'), sum(d.pgsize), NULL
 				FROM dbstat d JOIN sqlite_schema s ON s.name = d.name WHERE s.tbl_name <> 'effects'`,
 		serialType:  "INTEGER PRIMARY KEY AUTOINCREMENT",
-		environment: h.environment("modernc.org/sqlite"),
+		environment: describeEnvironment("modernc.org/sqlite"),
 		close:       func() error { return errors.Join(measuredDB.Close(), observerDB.Close(), remove()) },
 	}
 	s.environment.Storage = "file on disk, in the process that measures"

@@ -8,9 +8,6 @@ import (
 	"strings"
 )
 
-// sqliteDisk is the value of --database that selects an SQLite file in a temporary folder.
-const sqliteDisk = "disk"
-
 // newSQLiteFile returns a path for a new database, and a function that removes that database. database is sqliteDisk,
 // sqlite:FILE or sqlite://FILE. It is an error if FILE or one of its journals exists, because remove would delete it.
 func newSQLiteFile(database string) (path string, remove func() error, err error) {

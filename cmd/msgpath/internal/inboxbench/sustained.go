@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/delivery"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -40,37 +42,67 @@ const (
 	sampleInterval     = time.Second
 )
 
+// Defaults of the flags that set [Sustained].
+const (
+	DefaultSeconds         = 120
+	DefaultRecoverySeconds = 180
+	DefaultHistory         = 5000 // default of Retained
+)
+
 // Sustained is the overload and retention benchmark. It accepts messages while workers handle them. Messages arrive
 // first at the rates of publishedSchedule, and then in bursts that exceed the drain rate. The drain rate is how many
 // messages per second the workers handle while no new ones arrive.
 type Sustained struct {
-	Harness
-	Seconds         int // length of publishedSchedule; each burst lasts a quarter as long
-	RecoverySeconds int // how long the workers may take to handle the backlog after a schedule has ended
-	Retained        int // how many completed messages are loaded beforehand
+	Database        string    // as in [Baseline]
+	Seconds         int       // length of publishedSchedule; each burst lasts a quarter as long
+	RecoverySeconds int       // how long the workers may take to handle the backlog after a schedule has ended
+	Retained        int       // how many completed messages are loaded beforehand
+	Progress        io.Writer // receives the progress display; may be nil
 }
 
-// Run runs the benchmark once.
-func (o Sustained) Run(ctx context.Context) (result.Sustained, error) {
-	if !o.onPostgres() {
-		return measureSustained(ctx, o, sqliteFiles{o.Harness}.open)
+// Validate reports everything wrong with o.
+func (o Sustained) Validate() error {
+	checkRange := func(flag string, value, least, most int) error {
+		if value < least || value > most {
+			return fmt.Errorf("bench: --%s must be between %d and %d, got %d", flag, least, most, value)
+		}
+		return nil
 	}
-	server, err := startPostgres(ctx, o.Harness)
-	if err != nil {
+	return errors.Join(
+		validateDatabase(o.Database),
+		checkRange("seconds", o.Seconds, 10, 300),
+		checkRange("recovery-seconds", o.RecoverySeconds, 10, 300),
+		checkRange("retained", o.Retained, 0, 50_000),
+	)
+}
+
+// Run validates o, and runs the benchmark once.
+func (o Sustained) Run(ctx context.Context) (result.Sustained, error) {
+	if err := o.Validate(); err != nil {
 		return result.Sustained{}, err
 	}
-	run, err := measureSustained(ctx, o, server.open)
-	return run, errors.Join(err, server.close())
+	return o.run(ctx)
+}
+
+// run is Run without the validation, so that tests can use a shorter schedule.
+func (o Sustained) run(ctx context.Context) (result.Sustained, error) {
+	if !isPostgres(o.Database) {
+		return measureSustained(ctx, o, sqliteFiles{o.Database}.open)
+	}
+	return withPostgres(ctx, o.Database, func(server postgresServer) (result.Sustained, error) {
+		return measureSustained(ctx, o, server.open)
+	})
 }
 
 func measureSustained[Tx any](
 	ctx context.Context, o Sustained, open openStoreFunc[Tx],
 ) (r result.Sustained, err error) {
 	// The progress display has one step per second. Handling a burst takes about burstRateFactor times its length.
-	progress := o.Progress(o.Seconds + 2*int(burstRateFactor*float64(o.Seconds)/burstLengthDivisor))
+	progress := bench.NewProgress(o.Progress, o.Seconds+2*int(burstRateFactor*float64(o.Seconds)/burstLengthDivisor))
 	defer progress.Done()
+	commit, _ := bench.CommitAndCPU()
 	r = result.Sustained{
-		PackageVersion: o.Commit,
+		PackageVersion: commit,
 		Metadata: result.SustainedMetadata{
 			ConnectionMax: sustainedConnections, MeasurementConnectionMax: observerConnections,
 			AcceptConcurrency: sustainedCallers, WorkerConcurrency: sustainedWorkers, EmptyPollPauseMs: result.Milliseconds(pollInterval),
@@ -273,7 +305,9 @@ type acceptedMessage struct {
 // measureLoad sends messages at the rates of l.Phases while workers handle them, waits up to o.RecoverySeconds until
 // all are handled, and fills in l. The returned slice is indexed by message number, and has the zero value for a
 // message that was not accepted.
-func measureLoad[Tx any](ctx context.Context, db *inboxStore[Tx], o Sustained, l *result.Load, progress Progress) ([]acceptedMessage, error) {
+func measureLoad[Tx any](
+	ctx context.Context, db *inboxStore[Tx], o Sustained, l *result.Load, progress *bench.Progress,
+) ([]acceptedMessage, error) {
 	var acceptErrors errorCounts
 	handler := handlerConfig{delay: handlerDelay, failsFirstAttempt: failsFirstAttempt}
 	d, err := db.newConsumer(ctx, loadOptions(l.Order), &handler)

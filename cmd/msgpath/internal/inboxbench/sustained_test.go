@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
 	result "github.com/msgpath/msgpath/verdict/inbox"
@@ -58,9 +59,9 @@ func TestTenantsAndFailures(t *testing.T) {
 
 func TestSustained(t *testing.T) {
 	testutil.Slow(t)
-	forEachDatabase(t, func(t *testing.T, h Harness) {
-		o := Sustained{Harness: h, Seconds: 1, RecoverySeconds: 10, Retained: 50}
-		r, err := o.Run(t.Context())
+	forEachDatabase(t, func(t *testing.T, database string) {
+		o := Sustained{Database: database, Seconds: 1, RecoverySeconds: 10, Retained: 50}
+		r, err := o.run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,7 +98,8 @@ func TestPoolWaitsLeaveOutTheSetUp(t *testing.T) {
 		for range 10_000 {
 			db.pool.waitTimes.Record(time.Hour)
 		}
-		_, err := measureLoad(t.Context(), db, Sustained{Seconds: 1, RecoverySeconds: 10}, &load, noProgress{})
+		o := Sustained{Seconds: 1, RecoverySeconds: 10}
+		_, err := measureLoad(t.Context(), db, o, &load, bench.NewProgress(nil, 0))
 		return err
 	})
 	if median, measured := load.PoolWaitMs["p50"]; err != nil || !measured || median > result.Milliseconds(time.Minute) {
