@@ -119,7 +119,7 @@ func (r *Record) describeTotals(run Run) string {
 	var parts []string
 	for _, event := range Events {
 		if count[event] > 0 {
-			parts = append(parts, fmt.Sprintf("%s %s (%s)", FormatValue("bytes", bytes[event]), Verbs[event][1], formatCount(count[event], "event", "events")))
+			parts = append(parts, fmt.Sprintf("%s %s (%s)", FormatValue("bytes", bytes[event]), participles[event], formatCount(count[event], "event", "events")))
 		}
 	}
 	return sentenceList(parts)
