@@ -26,7 +26,7 @@ func (a Arm) payloadTotal(o Options) float64 {
 func (a Arm) retainedBytes(o Options) float64 {
 	payloads := a.payloadTotal(o)
 	bytes := keyBytes * (float64(o.Messages) + float64(a.warmup(o)))
-	if o.Archive == DefaultArchive || o.Archive == "memory" {
+	if o.Archive == defaultArchive || o.Archive == "memory" {
 		bytes += payloads
 	}
 	switch a.Scenario {

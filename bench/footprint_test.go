@@ -20,7 +20,7 @@ func TestRunThatCannotFitIsRefused(t *testing.T) {
 	}
 	o := DefaultOptions()
 	o.Messages = 100_000
-	for archive, fits := range map[string]bool{DefaultArchive: false, "memory": false, Disk: true, Discard: true} {
+	for archive, fits := range map[string]bool{defaultArchive: false, "memory": false, Disk: true, Discard: true} {
 		o.Archive = archive
 		if err := o.arms()[0].checkMemory(o, 1e9); (err == nil) != fits {
 			t.Errorf("6.5 GB of payloads in 1 GB with archive %s: %v", archive, err)

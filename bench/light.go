@@ -26,8 +26,8 @@ import (
 	"github.com/msgpath/msgpath/node"
 )
 
-// MaxLightPeers is the maximum number of light peers in a run.
-const MaxLightPeers = 100
+// maxLightPeers is the maximum number of light peers in a run.
+const maxLightPeers = 100
 
 // A lightPeer is a client of Waku's filter protocol, with its own libp2p host. It subscribes to the receiving node,
 // which pushes each message to it. Package counters does not count the peer's work, which is the same whichever

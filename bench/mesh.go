@@ -18,8 +18,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// MaxNodes is the maximum number of nodes in a mesh.
-const MaxNodes = 128
+// maxNodes is the maximum number of nodes in a mesh.
+const maxNodes = 128
 
 // lobbyTopic is "the lobby": a topic to which the nodes of a mesh subscribe until they join PubsubTopic. A node can
 // tell from its peers in the lobby which neighbours have not joined yet; see meshTarget.graft.

@@ -177,7 +177,7 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 		"link":        {func(o *Options) { o.Link = "10ms" }, nil},
 		"other sizes": {func(o *Options) { o.Profile = smallOptions().Profile }, nil},
 		"other mesh":  {func(o *Options) { o.Degree = 4 }, nil},
-		"archive":     {func(o *Options) { o.Archive = DefaultArchive }, nil},
+		"archive":     {func(o *Options) { o.Archive = defaultArchive }, nil},
 		"trees":       {func(o *Options) { o.Routing, o.WarmupMacro = relay.RoutingTrees, o.Nodes }, []float64{0.30, 1.2}},
 		"cold trees":  {func(o *Options) { o.Routing = relay.RoutingTrees }, nil},
 		"no raw":      {func(o *Options) { o.Paths = []string{"zerocopy"} }, nil},

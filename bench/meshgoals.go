@@ -97,7 +97,7 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	if o.Link != "" {
 		return append(ratios, ratiosTo(meshes[rawIndex], others, verdict.WireBytes)...)
 	}
-	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
+	isDefaultMesh := o.Nodes == defaultNodes && o.Degree == defaultDegree && o.Archive == Discard &&
 		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
 	treesIndex := find(relay.PathZerocopy.String() + treesSuffix)
 	// The nodes learn each publisher's tree from its messages. With fewer warm-up messages than nodes, some trees would
@@ -117,7 +117,7 @@ func meshGoalsPlan() Plan {
 	p := Plan{Name: MeshGoals, Help: "Check zerocopy and trees against their goals in a mesh: on both networks, with 1 kB messages and on slow links.", Options: DefaultMeshOptions()}
 	p.Options.Runs = 10
 	p.Options.Messages = 200
-	p.Options.WarmupMacro = 2 * DefaultNodes
+	p.Options.WarmupMacro = 2 * defaultNodes
 	for _, c := range []struct {
 		suffix  string
 		network relay.Network
@@ -148,7 +148,7 @@ func meshGoalsPlan() Plan {
 		}
 		for _, a := range arms {
 			a.onWaku = c.network == relay.NetworkWaku
-			a.Profile = c.profile
+			a.profile = c.profile
 			a.group = c.suffix
 			p.Options.Arms = append(p.Options.Arms, a)
 		}
@@ -190,7 +190,7 @@ func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 	for i := range arms {
 		arms[i].link = goalLink
 		arms[i].rate = goalRate
-		arms[i].Messages = 5 * goalRate
+		arms[i].messages = 5 * goalRate
 		arms[i].group = goalLink
 	}
 	return arms, []verdict.Ratio{

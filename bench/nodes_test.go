@@ -28,7 +28,7 @@ func TestMorePeersAddNoEncodesOrCopies(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	o := smallOptions()
 	for _, peers := range []int{0, 1, 16} {
-		o.Arms = append(o.Arms, nodeArm(Macro, fmt.Sprint("peers=", peers), relay.PathZerocopy, func(n *NodeOptions) { n.Peers, n.Topics = peers, 1+peers%5 }))
+		o.Arms = append(o.Arms, nodeArm(Macro, fmt.Sprint("peers=", peers), relay.PathZerocopy, func(n *NodeOptions) { n.peers, n.topics = peers, 1+peers%5 }))
 	}
 	r := mustRun(t, o)
 	for i, run := range r.Runs {
@@ -60,8 +60,8 @@ func TestTargetsThatDoNotStart(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	o := NodeOptions{Archive: "memory", Peers: 1, LightPeers: 1, Logger: slog.New(slog.DiscardHandler)}
-	for _, target := range []Target{NewMicro(o), NewMacro(o), NewRaw(o), newReferenceRelay(o)} {
+	o := NodeOptions{Archive: "memory", peers: 1, lightPeers: 1, Logger: slog.New(slog.DiscardHandler)}
+	for _, target := range []Target{newMicro(o), NewMacro(o), newRaw(o), newReferenceRelay(o)} {
 		if err := target.Start(ctx, nil); err == nil {
 			t.Errorf("%T started", target)
 		}
@@ -74,12 +74,12 @@ func TestTargetsThatDoNotStart(t *testing.T) {
 }
 
 func TestSeveralTopics(t *testing.T) {
-	for scenario, newTarget := range map[string]func(NodeOptions) Target{Micro: NewMicro, Macro: NewMacro} {
+	for scenario, newTarget := range map[string]func(NodeOptions) Target{Micro: newMicro, Macro: NewMacro} {
 		for _, lightPeers := range []int{0, 1} {
 			o := tinyOptions(scenario, "zerocopy")
 			o.Arms = []Arm{{Series: verdict.Series{Scenario: scenario, Path: "topics"}, Target: func(n NodeOptions) Target {
-				n.Topics = 2
-				n.LightPeers = lightPeers
+				n.topics = 2
+				n.lightPeers = lightPeers
 				return newTarget(n)
 			}}}
 			r, err := Run(t.Context(), o)
@@ -94,7 +94,7 @@ func TestSeveralTopics(t *testing.T) {
 }
 
 func TestRawReportsStartError(t *testing.T) {
-	raw := NewRaw(NodeOptions{Base: node.Options{Relay: relay.Options{ValidateWorkers: -1}}})
+	raw := newRaw(NodeOptions{Base: node.Options{Relay: relay.Options{ValidateWorkers: -1}}})
 	if err := raw.Start(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "gossipsub") {
 		t.Errorf("got %v, want what keeps gossipsub from starting", err)
 	}
@@ -212,7 +212,7 @@ func TestCheckNodes(t *testing.T) {
 // A lost push to a light client must appear in Losses while the run is still going, and make the run invalid.
 func TestLostPushIsReported(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	m := NewMacro(NodeOptions{Path: relay.PathZerocopy, Archive: "memory", LightPeers: 2, Logger: slog.New(slog.DiscardHandler)}).(*nodesTarget)
+	m := NewMacro(NodeOptions{Path: relay.PathZerocopy, Archive: "memory", lightPeers: 2, Logger: slog.New(slog.DiscardHandler)}).(*nodesTarget)
 	defer m.Close()
 	messages := generateAll(1, Profile{Sizes: []int{100}, Mix: []int{100}}, 500, time.Now(), 0)
 	if err := m.Start(t.Context(), messages); err != nil {

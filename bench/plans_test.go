@@ -34,7 +34,7 @@ func TestPlans(t *testing.T) {
 			o.Runs, o.Messages, o.WarmupMicro, o.WarmupMacro, o.Profile = 1, 20, 2, 2, smallOptions().Profile
 			o.Nodes, o.Degree = 3, 2
 			for i := range o.Arms {
-				o.Arms[i].Messages = min(o.Arms[i].Messages, 50)
+				o.Arms[i].messages = min(o.Arms[i].messages, 50)
 				o.Arms[i].rate *= 10
 			}
 			judged := verdict.JudgeRatios(mustRun(t, o), p.Ratios)

@@ -21,7 +21,7 @@ func TestBareGossipsubHoldsTheLargestWindow(t *testing.T) {
 	o.Window, o.Messages = relay.DefaultSubscription, relay.DefaultSubscription
 	o.Link, o.Profile = "10ms", Profile{Sizes: []int{2000}, Mix: []int{100}}
 	o.Arms = []Arm{
-		{Series: verdict.Series{Scenario: Macro, Path: PathRaw}, Target: NewRaw},
+		{Series: verdict.Series{Scenario: Macro, Path: PathRaw}, Target: newRaw},
 		{Series: verdict.Series{Scenario: Macro, Path: "by-hand"}, Target: func(n NodeOptions) Target {
 			return &referenceRelay{options: n, gossipPair: gossipPair{links: n.links}}
 		}},
@@ -38,7 +38,7 @@ func TestOnlyRawTunedCombinesWrites(t *testing.T) {
 		options bare.Options
 		want    bool
 	}{
-		"macro raw":      {NewRaw(NodeOptions{}).(*rawTarget).bareOptions(), false},
+		"macro raw":      {newRaw(NodeOptions{}).(*rawTarget).bareOptions(), false},
 		"mesh raw":       {mesh(PathRaw), false},
 		"mesh raw+tuned": {mesh(rawTuned), true},
 	} {

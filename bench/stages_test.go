@@ -48,7 +48,7 @@ func (slowInbox) Run(ctx context.Context, _ delivery.Publisher) error {
 func startMicro(t *testing.T, o NodeOptions) *nodesTarget {
 	t.Helper()
 	o.Archive = "memory"
-	target := NewMicro(o).(*nodesTarget)
+	target := newMicro(o).(*nodesTarget)
 	t.Cleanup(func() { _ = target.Close() })
 	m := &pb.WakuMessage{Payload: []byte("payload"), ContentTopic: "/a/1/b/c", Timestamp: new(time.Now().UnixNano())}
 	if err := target.Start(t.Context(), []*pb.WakuMessage{m}); err != nil {

@@ -11,12 +11,13 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// Topics and version of every workload message.
-const (
-	ContentTopic = "/waku/2/default-content/proto"
-	PubsubTopic  = "/waku/2/rs/0/0"
+// PubsubTopic is the pubsub topic on which this package's targets publish.
+const PubsubTopic = "/waku/2/rs/0/0"
 
-	workloadVersion = 2
+// Content topic and version of every generated message.
+const (
+	generatedContentTopic = "/waku/2/default-content/proto"
+	workloadVersion       = 2
 )
 
 // A workload creates the messages of one run on demand, so that memory holds only those that are about to be sent.
@@ -38,7 +39,7 @@ func (o Options) workload(n, warmup int) workload {
 	now := time.Now()
 	measuredSource := generate(o.Seed, o.Profile, n, now, 0)
 	warmupSource := generate(o.Seed, o.Profile, warmup, now, n)
-	return workload{[]string{ContentTopic}, func(number int, buffer []byte) *pb.WakuMessage {
+	return workload{[]string{generatedContentTopic}, func(number int, buffer []byte) *pb.WakuMessage {
 		if number < n {
 			return measuredSource(number, buffer)
 		}
@@ -87,7 +88,7 @@ func generate(seed uint64, p Profile, n int, base time.Time, first int) messageS
 		size := sizes[number-first]
 		return &pb.WakuMessage{
 			Payload:      fillPayload(seed, number, slices.Grow(buffer[:0], size)[:size]),
-			ContentTopic: ContentTopic,
+			ContentTopic: generatedContentTopic,
 			Version:      proto.Uint32(workloadVersion),
 			Timestamp:    proto.Int64(base.UnixNano() + int64(number)),
 		}

@@ -151,7 +151,7 @@ func compressedSize(t *testing.T, data []byte) int {
 
 // The smallest and the largest generated message must pass a node's limits, and decode unchanged.
 func TestWorkloadIsPublishable(t *testing.T) {
-	p := Profile{Sizes: []int{payloadNumberBytes, MaxPayload}, Mix: []int{50, 50}}
+	p := Profile{Sizes: []int{payloadNumberBytes, maxPayload}, Mix: []int{50, 50}}
 	for _, m := range generateAll(42, p, 2, time.Now(), 0) {
 		e, err := message.Seal(counters.Set{}, message.Format{}, PubsubTopic, proto.CloneOf(m), counters.Site{})
 		if err != nil {
