@@ -1,13 +1,35 @@
-// Package bench drives relays with a fixed workload and records what each message cost in time, CPU and memory. It
-// also records counts: how often each node decoded, hashed, encoded or copied a message, by call site. Counts need the
-// build tag msgpathcounters. Every run checks that each message arrived once and unaltered.
+// Package bench measures a relay, yours or msgpath's. It sends a fixed workload through the relay, and records what
+// each message cost in time, CPU and memory. It also records counts: how often each node decoded, hashed, encoded or
+// copied a message, by call site. Every run checks that each message arrived once and unaltered.
 //
-// Call [Run] with [DefaultOptions], and write its record with package verdict. To measure your own relay,
-// implement [Target] and put an [Arm] for it in Options.Arms. [Plans] returns the built-in comparisons.
+// # Measuring your own relay
 //
-// A session is one call of Run. An arm is one of the variants that a session compares, and a run is one
-// measurement of an arm on fresh nodes. A slice is the messages that a run sends without a pause.
-// A worker is a process that makes one run.
+// Mark the work that you want counted with package counters, and build with the tag msgpathcounters. Implement
+// [Target], which starts your nodes, publishes a message and reports its delivery. Then pass it to [Run] in an [Arm]:
+//
+//	o := bench.DefaultOptions()
+//	o.Arms = []bench.Arm{{
+//		Series: verdict.Series{Scenario: bench.Macro, Path: "mine"},
+//		Target: func(bench.NodeOptions) bench.Target { return new(myRelay) },
+//	}}
+//	record, err := bench.Run(ctx, o)
+//
+// An arm is one variant of a relay; add more arms to compare variants. A run is one measurement of an arm on fresh
+// nodes. Use the scenario [Micro] for one node without a network, and [Macro] for a publisher and a receiver.
+// The example of Target shows the first, and the program examples/ownrelay the second.
+//
+// Messages are generated with the sizes of a [Profile], or come from a [Corpus] of recorded traffic.
+//
+// A run in which a message was lost, duplicated or altered is invalid, and has neither counts nor times. Run returns no
+// error for it, so check the field Unusable of each run in the record, which holds the reason.
+//
+// This package does not write result files, print tables or judge results. Write the record with [verdict.WriteJSON],
+// and give the file to msgpath diff, gate or report. Run may be interrupted by its context at any time and leaves
+// nothing running.
+//
+// # Measuring msgpath's relay
+//
+// Without Options.Arms, Run measures Options.Scenarios on Options.Paths. [Plans] returns further comparisons.
 //
 // There are three scenarios. In "micro" received bytes enter one node through relay.Inject,
 // without a network; in "macro" one node publishes and another, over loopback TCP, archives,
@@ -21,13 +43,13 @@
 // one message at one node. The scenario also runs a line, such as "zerocopy+line": the same number of nodes in a
 // chain. A line has no duplicates, so it gives exact counts, and what the first copy of a message costs a node.
 //
-// Messages are generated, or come from a [Corpus] that a node has recorded.
-//
 // # Method
 //
-// Counts are exact, and may be compared across sessions and machines. Times may be compared within one session. With
-// Options.Worker, the runs that are compared are processes that take turns, one slice of a few milliseconds at a time.
-// Messages are generated between slices, so memory grows only by what the nodes retain.
+// Counts are exact, and may be compared across calls of Run and across machines. Times may be compared within one call.
+// A slice is the messages that a run sends without a pause, and a worker is a process that makes one run. With
+// Options.Worker, the runs that are compared are workers that take turns, one slice of a few milliseconds at a time.
+// For this package's targets, messages are generated between slices, so memory grows only by what the nodes retain.
+// Your own Target gets all messages in Start.
 //
 // A slice ends when its last message has been committed and delivered. CPU time is measured from the first slice to
 // the last, so it includes garbage collection and heartbeats between slices. The CPUs of a shared host can differ in
@@ -42,10 +64,4 @@
 //
 // The messages of a Corpus are identified by their fields, since a recorded payload has no room for a sequence
 // number. They are encoded again for each run, and repeated with later timestamps if a run needs more of them.
-//
-// A run in which a message was lost, duplicated or altered is invalid. It is recorded with
-// the reason, and has neither counts nor times.
-//
-// This package does not write result files, print tables or judge results; package verdict and the
-// msgpath command do. [Run] may be interrupted by its context at any time and leaves nothing running.
 package bench
