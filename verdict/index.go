@@ -145,7 +145,7 @@ func (x *Index) Of(s Series) *Record {
 // RunsOf is [Record.RunsOf].
 func (x *Index) RunsOf(of Series) []Run {
 	part := x.Of(of)
-	if slices.ContainsFunc(part.Runs, func(run Run) bool { return run.Unusable != "" }) {
+	if part.FirstInvalidRun() != nil {
 		return part.RunsOf(of)
 	}
 	return slices.Clip(part.Runs)

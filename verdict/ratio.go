@@ -172,7 +172,7 @@ func (j JudgedRatio) Interval() string {
 // missed its goal, ExitUnexamined if a ratio could not be measured or ratios is empty, and otherwise ExitOK.
 func RatioExitCode(r Record, ratios []JudgedRatio) int {
 	var outcomes []int
-	if slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable != "" }) {
+	if r.FirstInvalidRun() != nil {
 		outcomes = append(outcomes, ExitUnusable)
 	}
 	if len(ratios) == 0 {

@@ -32,7 +32,7 @@ func onlySeriesOf(run, lock verdict.Record) verdict.Record {
 // missing series, because the benchmark stops there.
 func compareWithLock(lock, run verdict.Record, whole bool, o diff.Options) diff.Result {
 	result := diff.Compare(onlySeriesOf(run, lock), run, o)
-	if _, isInvalid := firstInvalidRun(run); isInvalid || !whole {
+	if run.FirstInvalidRun() != nil || !whole {
 		return result
 	}
 	if names := namesOfSeriesOnlyIn(lock, run); names != "" {

@@ -65,7 +65,7 @@ func (p Page) ExitCode() int {
 }
 
 func (p Page) hasInvalidRun() bool {
-	return slices.ContainsFunc(p.Run.Runs, func(run verdict.Run) bool { return run.Unusable != "" }) ||
+	return p.Run.FirstInvalidRun() != nil ||
 		slices.ContainsFunc(p.Delivery.Baseline, func(run inbox.Baseline) bool { return run.Problems() != nil }) ||
 		slices.ContainsFunc(p.Delivery.Sustained, func(run inbox.Sustained) bool { return run.Problems() != nil })
 }
