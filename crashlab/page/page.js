@@ -127,7 +127,7 @@ function compare() {
   titles[1].textContent = "Pinned. " + differences(then, now);
 }
 
-// reveal shows the steps up to one of them, or all.
+// reveal shows the steps up to one of them, or all. It returns whether that step is the last.
 function reveal(step) {
   at = step;
   const traces = $$("tbody", panels).map(body => [...body.rows]), last = Math.max(...traces.map(rows => rows.length)) - 1;
@@ -169,7 +169,8 @@ function step(by) {
 function play() {
   if (timer) return pause();
   const restart = at === null || at === slider.max - 1;
-  reveal(restart ? 0 : at + 1);
+  const isLastStep = reveal(restart ? 0 : at + 1);
+  if (isLastStep) return;
   $(".play").textContent = "Pause";
   timer = setInterval(() => reveal(at + 1) && pause(), 900);
 }
