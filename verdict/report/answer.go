@@ -40,7 +40,13 @@ type answer struct {
 type finding struct {
 	Text  string
 	Lines []string
+	Links []link // to the tables that show a cause's rise
+
+	places []diff.Change // the changed counts of a cause
 }
+
+// link leads to the element of the page that has the given ID.
+type link struct{ Text, ID string }
 
 // ExitCode returns the exit code of the worst verdict on the page. It returns verdict.ExitOK if the page has no
 // verdict.
@@ -157,6 +163,7 @@ func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 					a.causeIndexByLine[line] = len(a.Causes)
 				}
 			}
+			f.places = s.Cause.Places
 			a.Causes = append(a.Causes, f)
 		case s.Problem == nil || s.Verdict == outcome.VerdictReview && s.Problem.Exit == verdict.ExitOK:
 			a.Compared = append(a.Compared, finding{Text: s.Verdict[:1] + strings.ToLower(s.Verdict[1:]) + ": " + s.Sentence})

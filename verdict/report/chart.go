@@ -28,9 +28,6 @@ type stack struct {
 	sum      float64 // Total as a number
 }
 
-// PathParts splits Path after each "+", where the label of a narrow stack may wrap.
-func (s stack) PathParts() []string { return strings.SplitAfter(s.Path, "+") }
-
 // segment is the part of a stack that belongs to one call site of one node.
 type segment struct {
 	Node, Site  string  // "-" if not known
@@ -42,6 +39,9 @@ type segment struct {
 
 // Color returns n for the segment's CSS class, node<n>. The third and all later nodes share one color.
 func (s segment) Color() int { return min(s.Number, 2) }
+
+// roundingError is the largest count per message, or difference of two, that the page treats as 0.
+const roundingError = 0.0005
 
 // Values of segment.Status.
 const (
@@ -81,7 +81,7 @@ func newChart(run, before *verdict.Index, group []verdict.Series, title string) 
 		var sum, change, height float64
 		for _, p := range slices.SortedFunc(maps.Keys(places), verdict.ComparePlaces) {
 			add := func(count float64, status string) {
-				if count > 0.0005 { // anything smaller is a rounding error
+				if count > roundingError {
 					s.Segments = append(s.Segments, segment{Node: p.Node, Site: p.Site, Number: max(0, slices.Index(nodes, p.Node)), Count: count, Status: status})
 					height += count
 				}
@@ -95,7 +95,7 @@ func newChart(run, before *verdict.Index, group []verdict.Series, title string) 
 		if known {
 			s.Total, s.sum = formatCount(sum), sum
 		}
-		if math.Abs(change) > 0.0005 {
+		if math.Abs(change) > roundingError {
 			s.Change = fmt.Sprintf("%+.4g", change)
 		}
 		c.Most = max(c.Most, height)

@@ -112,6 +112,9 @@ func pages(t *testing.T) map[string]Page {
 		"hostile traces":   hostileTraces(t),
 		"unusable":         {Run: unusable},
 		"baseline":         benchPage(t, "PASS", "WARN", "FAIL", "NOT RUN"),
+		"routes":           routesPage(t),
+		"rise on a route":  riseOnRoute(t),
+		"hostile routes":   hostileRoutes(t),
 		"empty":            {},
 		"hostile":          hostile(regression()),
 		"delivery":         delivery(t),
@@ -304,7 +307,8 @@ func TestPagesAreSelfContainedAndEscapeInput(t *testing.T) {
 					level = n.Data[1]
 				}
 				for _, a := range n.Attr {
-					if strings.HasPrefix(a.Key, "on") || a.Key == "src" || a.Key == "href" || strings.Contains(a.Val, "ZgotmplZ") {
+					isLinkOut := a.Key == "href" && !strings.HasPrefix(a.Val, "#")
+					if strings.HasPrefix(a.Key, "on") || a.Key == "src" || isLinkOut || strings.Contains(a.Val, "ZgotmplZ") {
 						t.Errorf("attribute %s=%q", a.Key, a.Val)
 					}
 				}

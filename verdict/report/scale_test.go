@@ -19,6 +19,7 @@ var shapes = []struct {
 	{"scenarios", func(id string) (verdict.Series, string, string) {
 		return verdict.Series{Scenario: id, Path: "p"}, "-", "time/op"
 	}},
+	{"routes", func(id string) (verdict.Series, string, string) { return rankedSeries(id), id, "time/op" }},
 	{"disjoint", func(id string) (verdict.Series, string, string) { return verdict.Series{Scenario: id}, id, id + "/op" }},
 }
 
@@ -28,6 +29,9 @@ func pageOfSize(n int, entry func(id string) (verdict.Series, string, string)) P
 		series, site, metric := entry(fmt.Sprintf("n%06d", i))
 		if i == 0 || series != r.Runs[0].Series {
 			r.Runs = append(r.Runs, verdict.Run{Series: series, Number: 1, Counted: verdict.CounterEvents, Nodes: []verdict.Node{{Name: "A"}}})
+			if series.Scenario == verdict.RouteScenario {
+				r.Runs[i].Format = "bench"
+			}
 			r.Samples = append(r.Samples, verdict.Sample{Series: series, Run: 1, Metric: metric, Value: 1})
 		}
 		place := verdict.Place{Series: series, Node: "A", Site: site, Event: "decode"}

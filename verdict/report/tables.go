@@ -3,7 +3,6 @@ package report
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -43,21 +42,6 @@ func newEnvironmentTables(run *verdict.Record) (grids []grid) {
 		}
 	}
 	return grids
-}
-
-// newCountsTable returns a table with a row for each node, call site and event, and a column for each series of group.
-// The last column has the call site's source lines in any of the series.
-func newCountsTable(run *verdict.Index, scenario string, group []verdict.Series) grid {
-	rows := run.Counts(group)
-	for i, row := range rows[1:] {
-		var lines []string
-		for _, series := range group {
-			lines = append(lines, run.LinesAt(verdict.Place{Series: series, Node: row[0], Site: row[1], Event: row[2]})...)
-		}
-		slices.Sort(lines)
-		rows[i+1] = append(row, strings.Join(slices.Compact(lines), ", "))
-	}
-	return grid{Caption: "Events per message in " + scenario + ", by node and call site", Head: append(rows[0], "source"), Rows: rows[1:]}
 }
 
 // newFiguresTable returns a table with a row for each metric and a column for each series of group. A cell has the
