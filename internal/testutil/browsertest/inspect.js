@@ -3,6 +3,7 @@
 (() => {
   const faults = [], root = document.documentElement;
   for (const details of document.querySelectorAll("details")) {
+    details.open = false;
     const closed = details.offsetHeight;
     details.querySelector("summary").click();
     if (details.offsetHeight <= closed) faults.push(`"${details.innerText}" does not open`);
