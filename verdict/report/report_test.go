@@ -306,8 +306,8 @@ func TestPagesAreSelfContainedAndEscapeInput(t *testing.T) {
 					level = n.Data[1]
 				}
 				for _, a := range n.Attr {
-					isLinkOut := a.Key == "href" && !strings.HasPrefix(a.Val, "#")
-					if strings.HasPrefix(a.Key, "on") || a.Key == "src" || isLinkOut || strings.Contains(a.Val, "ZgotmplZ") {
+					isExternal := a.Key == "src" || a.Key == "href" && !strings.HasPrefix(a.Val, "#")
+					if strings.HasPrefix(a.Key, "on") || isExternal || strings.Contains(a.Val, "ZgotmplZ") {
 						t.Errorf("attribute %s=%q", a.Key, a.Val)
 					}
 				}
