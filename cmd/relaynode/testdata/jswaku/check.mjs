@@ -6,23 +6,9 @@
 // OPTIONS is the argument of createLightNode that "relaynode dev" prints, SECOND the other node's
 // WebSocket address. Each check writes a line of JSON: its name and, if it failed, an error.
 import { deepStrictEqual, ok } from "node:assert";
-import { randomBytes, webcrypto } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-
-// What js-waku uses of Node.js 22 and Debian's Node.js 18 lacks.
-globalThis.crypto ??= webcrypto;
-globalThis.CustomEvent ??= class extends Event {
-  constructor(type, init) {
-    super(type, init);
-    this.detail = init?.detail;
-  }
-};
-Promise.withResolvers ??= function () {
-  let resolve, reject;
-  const promise = new Promise((...settle) => ([resolve, reject] = settle));
-  return { promise, resolve, reject };
-};
-const { createLightNode } = await import("@waku/sdk");
+import { createLightNode } from "@waku/sdk";
 
 const patience = 60_000; // only a check that fails waits so long
 const [printed, second] = process.argv.slice(2);
