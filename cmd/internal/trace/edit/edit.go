@@ -26,24 +26,15 @@ type insertion struct {
 	text   string
 }
 
-// genericMethodMessage is the error that the parser reports for a generic method before Go 1.27. The parser
-// still returns a syntax tree for such a method.
-const genericMethodMessage = "method must have no type parameters"
-
-// Parse parses the text of a file, and returns the first syntax error if there is one. A generic method is not an
-// error, even if this program was built with a release of Go that does not support generic methods.
+// Parse parses the text of a file, and returns the first syntax error if there is one.
 func Parse(name string, text []byte) (*File, error) {
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	set := token.NewFileSet()
-	syntax, err := parser.ParseFile(set, name, text, parser.SkipObjectResolution|parser.ParseComments|parser.AllErrors)
-	list, isList := errors.AsType[scanner.ErrorList](err)
-	if err != nil && !isList {
+	syntax, err := parser.ParseFile(set, name, text, parser.SkipObjectResolution|parser.ParseComments)
+	if list, ok := errors.AsType[scanner.ErrorList](err); ok {
+		return nil, list[0]
+	} else if err != nil {
 		return nil, err
-	}
-	for _, e := range list {
-		if e.Msg != genericMethodMessage {
-			return nil, e
-		}
 	}
 	return &File{Name: name, Text: text, Syntax: syntax, positions: set.File(syntax.FileStart)}, nil
 }

@@ -39,10 +39,9 @@ func TestLineDirectives(t *testing.T) {
 }
 
 func TestSyntaxErrors(t *testing.T) {
-	generic := strings.Repeat("func (n *Note) As[T ~int]() T { return 0 }\n", 20)
 	for text, want := range map[string]string{
-		"package wire\n" + generic + "enum Kind { Note }\n": "wire.go:22:1",
-		"": "wire.go:1:1",
+		"package wire\nenum Kind { Note }\n": "wire.go:2:1",
+		"":                                   "wire.go:1:1",
 	} {
 		if _, err := Parse("wire.go", []byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("got %v, want an error at %s", err, want)
