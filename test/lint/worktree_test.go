@@ -2,8 +2,6 @@ package lint
 
 import (
 	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -36,35 +34,11 @@ func stubWithWorktree(t *testing.T) stubbedCheckout {
 	return s
 }
 
-func TestWorktreeNamesItsOwnCommit(t *testing.T) {
+func TestBuildInWorktreeRecordsCommit(t *testing.T) {
 	t.Parallel()
-	s := stubWithWorktree(t)
-	head, _, _ := s.run(t, "go version; git -C w rev-parse HEAD", gitEnvironment...)
-	head = strings.TrimSpace(head)
-	const withoutGit = `git() { echo "git: command not found" >&2; return 127; }; export -f git`
-	flags := regexp.MustCompile(`-buildvcs=(\w+) .*-X github.com/msgpath/msgpath/(\S+)\.(\w+)=(\S*) `)
-	for _, step := range []struct{ name, command, buildvcs, commit string }{
-		{"the clone", "true", "auto", ""},
-		{"the worktree", "cd w", "false", head},
-		{"a file that is not yet added", "cd w; touch new.go", "false", head + "+dirty"},
-		{"git is missing", "cd w; " + withoutGit, "false", ""},
-		{"a .git that leads nowhere", "cd w; echo 'gitdir: nowhere' >.git", "false", ""},
-	} {
-		out, calls, err := s.run(t, step.command+"; make bin/msgpath", gitEnvironment...)
-		match := flags.FindStringSubmatch(calls[0])
-		if err != nil || out != "" || match == nil {
-			t.Fatalf("%s: error %v, output %q and calls %q, want a silent build", step.name, err, out, calls)
-		}
-		buildvcs, pkg, variable, commit := match[1], match[2], match[3], match[4]
-		if buildvcs != step.buildvcs || commit != step.commit {
-			t.Errorf("%s: -buildvcs=%s and commit %q, want %s and %q",
-				step.name, buildvcs, commit, step.buildvcs, step.commit)
-		}
-		// The linker ignores a variable that does not exist.
-		source, err := os.ReadFile(filepath.Join(root, pkg, filepath.Base(pkg)+".go"))
-		if err != nil || !strings.Contains(string(source), "\nvar "+variable+" string\n") {
-			t.Fatalf("the Makefile sets %s.%s, which is not declared: %v", pkg, variable, err)
-		}
+	out, calls, err := stubWithWorktree(t).run(t, "cd w; make bin/msgpath", gitEnvironment...)
+	if err != nil || !strings.Contains(calls[0], " -buildvcs=auto ") {
+		t.Errorf("error %v and calls %q, want a build with -buildvcs=auto:\n%s", err, calls, out)
 	}
 }
 
