@@ -30,14 +30,14 @@ jobs:
     timeout-minutes: 60
     steps:
       # GitHub shows annotations on the lines of the pull request's head, which its merge commit may have moved.
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           ref: ${{ github.event.pull_request.head.sha || github.sha }}
           fetch-depth: 0
           persist-credentials: false
 
       - name: Check out msgpath
-        uses: actions/checkout@v5
+        uses: actions/checkout@v7
         with: # if the repository is private, add a token that can read it
           repository: ${{ env.MSGPATH_REPOSITORY }}
           ref: ${{ env.MSGPATH_COMMIT }}
@@ -45,13 +45,13 @@ jobs:
           persist-credentials: false
 
       - id: go
-        uses: actions/setup-go@v6
+        uses: actions/setup-go@v7
         with:
           go-version: ${{ env.GO_RELEASE }}
           cache: false # its key is shared with your other jobs, so it would never store the traced builds
 
       - id: cache
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHED }}
           key: msgpath-${{ runner.arch }}-${{ steps.go.outputs.go-version }}-${{ github.sha }}
@@ -82,7 +82,7 @@ jobs:
 
       # The caches of a repository share 10 GB, so pull requests add none.
       - if: ${{ !cancelled() && github.event_name == 'push' }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHED }}
           key: ${{ steps.cache.outputs.cache-primary-key }}
