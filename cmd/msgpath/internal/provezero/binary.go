@@ -63,7 +63,7 @@ func openExecutable(path string) (*executable, error) {
 	return x, nil
 }
 
-// typeRange returns the address range of the type descriptors. Go 1.28 gives them a section of their own. Go 1.26
+// typeRange returns the address range of the type descriptors. Go 1.27 gives them a section of their own. Go 1.26
 // puts the string literals after the descriptors but before runtime.etypes, so the range ends where the literals begin.
 func typeRange(symbols []elf.Symbol) (start, end uint64) {
 	var literalsStart uint64
