@@ -142,7 +142,7 @@ func TestSlowConsumers(t *testing.T) {
 		"inline validator": func(slow consumer) Options {
 			return Options{Validators: []Validator{slow}, ValidateInline: InlineAlways}
 		},
-		"validator": func(slow consumer) Options { return Options{Validators: []Validator{slow}, Validations: 1024} },
+		"validator": func(slow consumer) Options { return Options{Validators: []Validator{slow}, validations: 1024} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
