@@ -75,7 +75,10 @@ func TestSameMessages(t *testing.T) {
 }
 
 func sides(before format.Format, messagesBefore int, after format.Format, messagesAfter int) Sides {
-	return Sides{Before: Side{before, messagesBefore}, After: Side{after, messagesAfter}}
+	return Sides{
+		Before: Side{Format: before, Messages: messagesBefore},
+		After:  Side{Format: after, Messages: messagesAfter},
+	}
 }
 
 func (s Sides) ofTotals() Sides {
