@@ -44,3 +44,14 @@ func trimLogPrefix(line string) string {
 	}
 	return line[len(logPrefix.FindString(line)):]
 }
+
+// untimedName matches the name that msgpath's bench.txt gives an untimed run, so that benchstat ignores its line.
+var untimedName = regexp.MustCompile(`(^|\s)Untimed(\S+/role=)`)
+
+// restoreBenchmarkName turns the line of an untimed run into an ordinary result.
+func restoreBenchmarkName(line string) string {
+	if !strings.Contains(line, "Untimed") {
+		return line
+	}
+	return untimedName.ReplaceAllString(line, "${1}Benchmark$2")
+}

@@ -48,7 +48,7 @@ func Parse(text string) (Output, error) {
 	lineNumber := 0
 	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) { // web pages have no-break spaces
 		lineNumber++
-		line = trimLogPrefix(stripEscapes(line))
+		line = restoreBenchmarkName(trimLogPrefix(stripEscapes(line)))
 		if !events.scan(lineNumber, line) {
 			plain.scan(lineNumber, line)
 		}
