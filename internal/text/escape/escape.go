@@ -3,6 +3,7 @@ package escape
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -52,7 +53,7 @@ func Text(s string) string {
 // JSON escapes the control characters that encoding/json leaves in the strings of a document, such as
 // bidirectional overrides. The result decodes to the same values.
 func JSON(document string) string {
-	if !strings.ContainsFunc(document, func(c rune) bool { return c > '~' }) { // as in a large payload in base64
+	if !slices.ContainsFunc([]byte(document), func(c byte) bool { return c > '~' }) { // as in a large payload in base64
 		return document
 	}
 	var out strings.Builder
