@@ -84,9 +84,12 @@ func TestAForwardQueryCatchesUpBesideASlowReplica(t *testing.T) {
 				got, down := readAll(t, light, r)
 				stop()
 				want := preferred.hashes(t)
-				if len(want) <= 4 || !slices.Equal(got, want) || down != nil || spare.read.Load() != 0 {
-					t.Errorf("got %d hashes without %v, and %d messages from the spare node; want all %d, and none",
-						len(got), down, spare.read.Load(), len(want))
+				if len(want) <= 4 || !slices.Equal(got, want) || spare.read.Load() != 0 {
+					t.Errorf("got %d hashes, and %d messages from the spare node; want all %d, and none",
+						len(got), spare.read.Load(), len(want))
+				}
+				if !slices.Equal(down, []string{spare.node.ID().String()}) {
+					t.Errorf("the query names %v, want the slow replica", down)
 				}
 			})
 		})
@@ -104,45 +107,34 @@ func TestAForwardQueryReadsAllThatAReplicaHadStored(t *testing.T) {
 	})
 }
 
-// The replica has a message of its own before its Newest, and gets another during the query.
-func TestAReplicaWithMessagesOfItsOwnIsReadToItsEnd(t *testing.T) {
-	p2ptest.Simulate(t, func(t *testing.T) {
-		light, preferred, spare := equalReplicas(t)
-		preferred.storeAndCommit(t, 6)
-		spare.storeAndCommit(t, 5, 6)
-		r := store.Request{Forward: true, IncludeData: true, Limit: 1}
-		afterFirst := nextPosition(t, light, r, storePosition{})
-		afterSecond := nextPosition(t, light, r, afterFirst)
-		preferred.storeAndCommit(t, 8)
-		spare.storeAndCommit(t, 7, 8)
-		got, _ := readFrom(t, light, r, afterSecond)
-		if want := spare.hashes(t)[2:]; len(want) != 6 || !slices.Equal(got, want) {
-			t.Errorf("got %x, want the 6 of %x", got, want)
-		}
-	})
-}
-
-// The replica lacks the last stored message when it names its Newest. Its last page is the longer one all the same,
-// because it catches up, and answers after both nodes have got one more message.
-func TestALaggingReplicaDoesNotCutAQueryShort(t *testing.T) {
-	p2ptest.Simulate(t, func(t *testing.T) {
-		light, preferred, spare := equalReplicas(t)
-		preferred.storeAndCommit(t, 5)
-		r := store.Request{Forward: true, Limit: 1}
-		afterFirst := nextPosition(t, light, r, storePosition{})
-		afterSecond := nextPosition(t, light, r, afterFirst)
-		spare.onRead.Store(new(func() {
-			time.Sleep(time.Second) // until the preferred node has answered
-			preferred.store(t, 6)
-			spare.store(t, 5, 6)
-			time.Sleep(time.Second) // until both have committed
-		}))
-		r.Limit = 10
-		got, _ := readFrom(t, light, r, afterSecond)
-		if want := preferred.hashes(t)[2:]; len(want) != 4 || !slices.Equal(got, want) {
-			t.Errorf("got %x, want the 4 of %x", got, want)
-		}
-	})
+// Both replicas have the messages 1 to 4, so the backlog at the second page is 2 to 4. More arrive after that page.
+func TestMessagesThatArriveAfterTheBacklog(t *testing.T) {
+	for name, tt := range map[string]struct {
+		atPreferred, atSpare []int64
+		wantNamed            bool
+	}{
+		"as many as in the backlog":                    {[]int64{5, 6, 7}, []int64{5, 6, 7}, false},
+		"more than in the backlog":                     {[]int64{5, 6, 7, 8}, []int64{5, 6, 7, 8}, true},
+		"more, and the preferred node lacks the first": {[]int64{6, 7, 8, 9}, []int64{5, 6, 7, 8, 9}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				light, preferred, spare := equalReplicas(t)
+				r := store.Request{Forward: true, IncludeData: true, Limit: 1}
+				afterFirst := nextPosition(t, light, r, storePosition{})
+				afterSecond := nextPosition(t, light, r, afterFirst)
+				preferred.storeAndCommit(t, tt.atPreferred...)
+				spare.storeAndCommit(t, tt.atSpare...)
+				got, down := readFrom(t, light, r, afterSecond)
+				if want := spare.hashes(t)[2:]; len(got) != 2+len(tt.atSpare) || !slices.Equal(got, want) {
+					t.Errorf("got %x, want %x", got, want)
+				}
+				if isNamed := slices.Equal(down, []string{spare.node.ID().String()}); isNamed != tt.wantNamed {
+					t.Errorf("the query names %v; want it to name the replica: %t", down, tt.wantNamed)
+				}
+			})
+		})
+	}
 }
 
 func TestAReplicaThatFreezesAfterTheFirstPageCostsOneTimeout(t *testing.T) {
@@ -168,6 +160,22 @@ func TestAReplicaThatFreezesAfterTheFirstPageCostsOneTimeout(t *testing.T) {
 			timeouts := int(time.Since(began) / peerTimeout)
 			if !slices.Equal(got, tt.want) || !slices.Equal(down, []string{spare.node.ID().String()}) || timeouts != 1 {
 				t.Errorf("got %x without %v after %d timeouts, want %x without the replica after 1", got, down, timeouts, tt.want)
+			}
+		}
+	})
+}
+
+// Each of the four pages takes one round trip to the replica. Only a forward query takes one more, for the backlog.
+func TestOnlyAForwardQueryAsksForABacklog(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const roundTrip = 2 * time.Second
+		light, _, spare := equalReplicas(t)
+		p2ptest.NetworkOf(t).SetLink(light.node.ID(), spare.node.ID(), p2ptest.Link{Delay: roundTrip / 2})
+		for isForward, want := range map[bool]int{false: 4, true: 5} {
+			began := time.Now()
+			readAll(t, light, store.Request{Forward: isForward})
+			if got := int(time.Since(began) / roundTrip); got != want {
+				t.Errorf("forward %t: the query took %d round trips, want %d", isForward, got, want)
 			}
 		}
 	})
