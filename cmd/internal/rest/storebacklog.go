@@ -2,41 +2,48 @@ package rest
 
 // This file keeps a replica on a slow link from making a forward query endless. storequery.go has the design.
 //
-// Each page waits for all its nodes, so new messages may arrive faster than the query reads them. A spare node is
-// therefore read through its backlog, which is what it had stored when the second page began, and then for as many
-// entries again. If it still has more, it is overdue: the query names it, and the other nodes go on at their own pace.
+// Each page waits for all its nodes, so new messages may arrive faster than the query reads them. A spare node's
+// backlog, which is what it had stored when the second page began, is read however long that takes. The node's further
+// pages may then take as long again, plus one peerTimeout. If it still has more, it is overdue: the query names it, and
+// the other nodes go on at their own pace.
 //
-// The entries after the backlog let an ordinary query reach the end of every node, and so name none. An overdue node
-// must be named, because a new message that only it has would leave a gap. A node that has stopped being spare is known
-// to have such messages, and is read to its end.
+// Only the time of the node's answers counts, so a client that reads slowly does not make a node overdue. An overdue
+// node must be named, because a new message that only it has would leave a gap. A node that has stopped being spare is
+// known to have messages of its own, and is read to its end.
 
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/waku/store"
 )
 
-// A backlog says how far a query has read a spare node, relative to what that node had stored at the second page.
+// A backlog says how much longer a forward query waits for a spare node.
 type backlog struct {
 	// Newest is the backlog's last entry, or nil if the node has not been asked for it. A time would not do: a list of
 	// hashes has no timestamps, and a message can be stamped in the future.
 	Newest *message.Hash
 
-	IsRead  bool // the query has passed Newest
-	Balance int  // the number of entries read from the backlog, minus the number read after it
+	IsRead   bool          // the query has passed Newest
+	TimeLeft time.Duration // for the node's pages after Newest
 }
 
-// count records that the query has passed the node's entry with hash.
-func (b *backlog) count(hash message.Hash) {
+// pass records that the query has passed the node's entry with hash.
+func (b *backlog) pass(hash message.Hash) {
+	if b.Newest != nil && *b.Newest == hash {
+		b.IsRead = true
+	}
+}
+
+// recordWait records that the node has taken d to answer.
+func (b *backlog) recordWait(d time.Duration) {
 	switch {
-	case b.Newest == nil:
 	case b.IsRead:
-		b.Balance--
-	default:
-		b.Balance++
-		b.IsRead = hash == *b.Newest
+		b.TimeLeft -= d
+	case b.Newest != nil:
+		b.TimeLeft += d
 	}
 }
 
@@ -63,7 +70,7 @@ func (s *Server) findBacklogs(
 		case p.isDown:
 			up = slices.Delete(up, i, i+1)
 		case len(p.entries) == 1:
-			up[i].Backlog.Newest = &p.entries[0].Hash
+			up[i].Backlog = backlog{Newest: &p.entries[0].Hash, TimeLeft: peerTimeout}
 		}
 	}
 	return up, downNodes(pages), nil
@@ -72,8 +79,7 @@ func (s *Server) findBacklogs(
 // leaveOutOverdue ends each of the merged pages whose node is overdue, and marks that node as down.
 func leaveOutOverdue(pages []*nodePage) {
 	for _, p := range pages {
-		isUsedUp := p.node.Backlog.IsRead && p.node.Backlog.Balance <= 0
-		if p.node.IsSpare && isUsedUp && !p.isFinished() {
+		if p.node.IsSpare && p.node.Backlog.TimeLeft < 0 && !p.isFinished() {
 			p.entries, p.nextPage = nil, nil
 			p.isDown = true
 		}

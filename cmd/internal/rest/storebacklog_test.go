@@ -40,12 +40,6 @@ func storeEverySecond(t *testing.T, replicas ...*replica) (stop func()) {
 	return stop
 }
 
-// storeAndCommit stores a message for each timestamp, and waits until queries find them.
-func (r *replica) storeAndCommit(t *testing.T, timestamps ...int64) {
-	r.store(t, timestamps...)
-	synctest.Sleep(time.Second)
-}
-
 // hashes returns the hashes in r's archive, oldest first.
 func (r *replica) hashes(t *testing.T) (hashes []message.Hash) {
 	t.Helper()
@@ -96,37 +90,53 @@ func TestAForwardQueryCatchesUpBesideASlowReplica(t *testing.T) {
 	}
 }
 
-// The replica lists its own message only on the last page, and the message is stamped in the future.
-func TestAForwardQueryReadsAllThatAReplicaHadStored(t *testing.T) {
+// The backlog is read in full, although it takes many timeouts. The replica's own message is its last, and is stamped
+// in the future.
+func TestAForwardQueryReadsAllThatASlowReplicaHadStored(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		light, _, spare := equalReplicas(t)
-		spare.storeAndCommit(t, time.Now().Add(time.Hour).UnixNano())
-		if got, _ := readAll(t, light, store.Request{Forward: true}); len(got) != 5 || !slices.Equal(got, spare.hashes(t)) {
-			t.Errorf("got %x, want the 5 of %x", got, spare.hashes(t))
+		light, preferred, spare := equalReplicas(t)
+		p2ptest.NetworkOf(t).SetLink(light.node.ID(), spare.node.ID(), p2ptest.Link{Delay: 2 * time.Second})
+		preferred.store(t, 5, 6, 7, 8)
+		spare.store(t, 5, 6, 7, 8, time.Now().Add(time.Hour).UnixNano())
+		synctest.Sleep(time.Second) // until both have committed
+		got, down := readAll(t, light, store.Request{Forward: true})
+		if want := spare.hashes(t); len(want) != 9 || !slices.Equal(got, want) || down != nil {
+			t.Errorf("got %x without %v, want the 9 of %x", got, down, want)
 		}
 	})
 }
 
-// Both replicas have the messages 1 to 4, so the backlog at the second page is 2 to 4. More arrive after that page.
+// Both replicas have the messages 1 to 4, and more arrive after the second page. On the slow link, the backlog of 2 to
+// 4 takes 6 s. That leaves 11 s for further pages, which the sixth uses up.
 func TestMessagesThatArriveAfterTheBacklog(t *testing.T) {
+	fast, slow := p2ptest.Link{Delay: 10 * time.Millisecond}, p2ptest.Link{Delay: time.Second}
 	for name, tt := range map[string]struct {
-		atPreferred, atSpare []int64
-		wantNamed            bool
+		link                p2ptest.Link
+		arrivals            int64
+		preferredLacksFirst bool
+		wantNamed           bool
 	}{
-		"as many as in the backlog":                    {[]int64{5, 6, 7}, []int64{5, 6, 7}, false},
-		"more than in the backlog":                     {[]int64{5, 6, 7, 8}, []int64{5, 6, 7, 8}, true},
-		"more, and the preferred node lacks the first": {[]int64{6, 7, 8, 9}, []int64{5, 6, 7, 8, 9}, false},
+		"many on a fast link":      {link: fast, arrivals: 90},
+		"six on a slow link":       {link: slow, arrivals: 6},
+		"seven on a slow link":     {link: slow, arrivals: 7, wantNamed: true},
+		"one of the replica's own": {link: slow, arrivals: 9, preferredLacksFirst: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				light, preferred, spare := equalReplicas(t)
+				p2ptest.NetworkOf(t).SetLink(light.node.ID(), spare.node.ID(), tt.link)
 				r := store.Request{Forward: true, IncludeData: true, Limit: 1}
 				afterFirst := nextPosition(t, light, r, storePosition{})
 				afterSecond := nextPosition(t, light, r, afterFirst)
-				preferred.storeAndCommit(t, tt.atPreferred...)
-				spare.storeAndCommit(t, tt.atSpare...)
+				for i := range tt.arrivals {
+					spare.store(t, 5+i)
+					if i > 0 || !tt.preferredLacksFirst {
+						preferred.store(t, 5+i)
+					}
+				}
+				synctest.Sleep(time.Minute) // a client's pause does not count against the replica
 				got, down := readFrom(t, light, r, afterSecond)
-				if want := spare.hashes(t)[2:]; len(got) != 2+len(tt.atSpare) || !slices.Equal(got, want) {
+				if want := spare.hashes(t)[2:]; len(got) != 2+int(tt.arrivals) || !slices.Equal(got, want) {
 					t.Errorf("got %x, want %x", got, want)
 				}
 				if isNamed := slices.Equal(down, []string{spare.node.ID().String()}); isNamed != tt.wantNamed {
