@@ -7,9 +7,9 @@ package rest
 // pages may then take as long again, plus one peerTimeout. If it still has more, it is overdue: the query names it, and
 // the other nodes go on at their own pace.
 //
-// Only the time of the node's answers counts, so a client that reads slowly does not make a node overdue. An overdue
-// node must be named, because a new message that only it has would leave a gap. A node that has stopped being spare is
-// known to have messages of its own, and is read to its end.
+// Only the time of the node's answers counts, and not the client's pauses. An overdue node must be named, because a new
+// message that only it has would leave a gap. A node that has stopped being spare is known to have messages of its own,
+// and is read to its end.
 
 import (
 	"context"
