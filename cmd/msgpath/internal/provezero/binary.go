@@ -83,19 +83,6 @@ func typeRange(symbols []elf.Symbol) (start, end uint64) {
 	return start, end
 }
 
-// countersSymbols returns the symbols of the counters package's functions and data, and of the code that
-// the compiler generated for its types, such as instances of generic functions. Type
-// metadata is left out, because the linker keeps the type descriptor of counters.Set whenever a program stores a
-// value that contains a Set in an interface.
-func (x *executable) countersSymbols(countersPath string) (found []string) {
-	for _, s := range x.symbols {
-		if strings.Contains(s, countersPath+".") && !strings.HasPrefix(s, "type:") {
-			found = append(found, s)
-		}
-	}
-	return found
-}
-
 // findSiteNames returns each name in sites for which name+suffix occurs in x.literalRegions.
 func (x *executable) findSiteNames(sites []string, suffix string) (found []string) {
 	for _, site := range sites {

@@ -14,7 +14,7 @@
 //     Addresses and line numbers are ignored; a relocation is compared by the name of its symbol, a string by
 //     its content. A node that counts in a file that is built only with cgo is refused.
 //   - symbols: the node's symbol table, which must not be stripped, has no function and no data of package
-//     counters. Metadata of that package's types is allowed.
+//     counters. Metadata of that package's types is allowed, and so is generic code for a struct that holds a Set.
 //   - sites: the node's binary does not contain the name of a site. If it seems to, it is linked again with
 //     renamed sites, which distinguishes a site's name from a log message with the same text.
 //
@@ -41,7 +41,7 @@
 //
 //   - Put counting calls inside "if counters.Enabled { ... }". In the production build they call empty functions
 //     and leave no instruction, but without the if statement their arguments change register allocation.
-//   - Do not end a struct with a Set or a Site, and do not use a struct that holds one as a type argument.
+//   - Do not end a struct with a Set or a Site, and do not use a struct that holds a Site as a type argument.
 //   - Do not return a Site or keep one in a slice.
 //   - If a counting call repeats an expression of the surrounding code, such as m.GetData(), you may have to
 //     evaluate the expression once and keep it in a variable.

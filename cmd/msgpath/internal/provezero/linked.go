@@ -21,7 +21,7 @@ func (p *proof) probeBinaries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	symbols := production.countersSymbols(p.countersPath)
+	symbols := CountersSymbols(production.symbols, p.countersPath)
 	sites := production.findSiteNames(p.searchedSites, "")
 
 	// A match may be a coincidence: a log message may contain a site's name, and a short name may occur in any data. So
@@ -43,7 +43,7 @@ func (p *proof) probeBinaries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	symbols = counting.countersSymbols(p.countersPath)
+	symbols = CountersSymbols(counting.symbols, p.countersPath)
 	sites = counting.findSiteNames(p.searchedSites, suffix)
 	missing := lists.Except(p.linkedSites, sites)
 	p.addRow("counting: counters symbols", "host", formatNOfM(symbols, counting.symbols), len(symbols) > 0, nil)

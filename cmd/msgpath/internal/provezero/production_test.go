@@ -116,6 +116,26 @@ func main() {
 	}
 }
 
+// Go names the instances of slices.SortFunc after the fields of row, so their symbols mention counters.Set.
+func TestProofAcceptsSortedStructsWithASet(t *testing.T) {
+	t.Parallel()
+	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `import "slices"
+
+type row struct {
+	counts counters.Set
+	key    int
+}
+
+var rows []row
+
+func main() {
+	slices.SortFunc(rows, func(a, b row) int { return a.key - b.key })`}})
+	var out bytes.Buffer
+	if err := Prove(t.Context(), Options{Dir: dir, Node: "./node", Arches: oneArch}, &out); err != nil {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
 func TestProofNamesPaddedStructs(t *testing.T) {
 	t.Parallel()
 	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `type (
