@@ -2,13 +2,13 @@ package selftest
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gotree"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/acceptance"
 	"github.com/msgpath/msgpath/internal/process/command"
 	"github.com/msgpath/msgpath/verdict"
@@ -103,19 +103,7 @@ func (m sourceMutant) overlay(dir, tmp string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	changed := filepath.Join(tmp, "mutant.go")
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(dir, m.file): changed}})
-	if err != nil {
-		return "", err
-	}
-	overlayFile := filepath.Join(tmp, "overlay.json")
-	if err := os.WriteFile(changed, source, 0o600); err != nil {
-		return "", err
-	}
-	if err := os.WriteFile(overlayFile, overlay, 0o600); err != nil {
-		return "", err
-	}
-	return "-overlay=" + overlayFile, nil
+	return gotree.SaveOverlay(tmp, map[string][]byte{filepath.Join(dir, m.file): source})
 }
 
 // compile builds msgpath with the mutated file, and returns the path of the binary.
