@@ -224,7 +224,7 @@ func countLimits(gateReport *gate.Report, status gate.Status) int {
 // addCriteria adds the acceptance criteria that do not pass.
 func (a *answer) addCriteria(p Page) {
 	for _, c := range p.Run.Acceptance {
-		f := finding{Text: c.Outcome + ": " + c.Name, Lines: []string{c.Evidence}}
+		f := finding{Text: c.Outcome + ": " + c.Name, Lines: strings.Split(c.Evidence, "\n")}
 		if c.Outcome == verdict.CriterionWarn || c.Outcome == verdict.CriterionFail {
 			f.Text = c.Outcome + ", criterion not met: " + c.Name
 		}
