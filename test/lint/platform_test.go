@@ -1,14 +1,11 @@
 package lint
 
 import (
-	"go/ast"
-	"go/parser"
 	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"golang.org/x/tools/go/packages"
@@ -24,21 +21,7 @@ func TestTypesOnOtherSystems(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := token.NewFileSet()
-	var parsed sync.Map // *ast.File by file name, shared by all builds
-	parse := func(_ *token.FileSet, name string, text []byte) (*ast.File, error) {
-		if file, ok := parsed.Load(name); ok {
-			return file.(*ast.File), nil
-		}
-		file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
-		if err != nil {
-			return file, err
-		}
-		if !strings.HasPrefix(name, checkout+string(filepath.Separator)) {
-			dropBodies(file)
-		}
-		parsed.Store(name, file)
-		return file, nil
-	}
+	parse := testutil.QuickParser(files, checkout)
 	builds := []struct{ goos, goarch, module, tags string }{
 		{"darwin", "arm64", ".", ""},
 		{"darwin", "arm64", ".", "msgpathcounters"},
@@ -67,22 +50,12 @@ func TestTypesOnOtherSystems(t *testing.T) {
 			t.Fatalf("%+v: loaded %d packages: %v", b, len(loaded), err)
 		}
 		for _, p := range loaded {
-			if strings.HasSuffix(p.ID, ".test") { // the generated test main, which went through dropBodies
+			if strings.HasSuffix(p.ID, ".test") { // the generated test main, which has lost its function bodies
 				continue
 			}
 			for _, err := range p.Errors {
 				t.Errorf("%s/%s, tags %q: %v", b.goos, b.goarch, b.tags, err)
 			}
-		}
-	}
-}
-
-// dropBodies removes the function bodies of file, which its importers do not need. Errors in file itself, such as
-// unused imports, must then be ignored.
-func dropBodies(file *ast.File) {
-	for _, declaration := range file.Decls {
-		if function, ok := declaration.(*ast.FuncDecl); ok {
-			function.Body = nil
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // A File is a parsed Go file and the texts that are to be inserted into it.
 type File struct {
 	Name   string
-	Text   []byte    // without a byte order mark, which Go allows only at the very start
+	Text   []byte    // Parse removes a byte order mark, which Go allows only at the very start
 	Syntax *ast.File // with comments, and without resolved objects
 
 	positions  *token.File
@@ -36,7 +36,13 @@ func Parse(name string, text []byte) (*File, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return &File{Name: name, Text: text, Syntax: syntax, positions: set.File(syntax.FileStart)}, nil
+	return New(set, syntax, text), nil
+}
+
+// New returns the File for syntax, which has been parsed from text with the positions in set.
+func New(set *token.FileSet, syntax *ast.File, text []byte) *File {
+	positions := set.File(syntax.FileStart)
+	return &File{Name: positions.Name(), Text: text, Syntax: syntax, positions: positions}
 }
 
 // Offset returns the index of a position in Text.

@@ -2,6 +2,8 @@ package uncounted
 
 import (
 	"go/ast"
+	"go/token"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -18,32 +20,43 @@ func (e *Exception) recordUse(event Event) {
 }
 
 // readExceptions returns the exceptions of a file, and stores each in r.exceptionsByLine under the line that it
-// applies to. A comment that follows code applies to its own line. Any other applies to the line after its comment
-// group.
+// applies to.
 func (r *reader) readExceptions(file *ast.File) (all []*Exception) {
 	r.exceptionsByLine = make(map[int]*Exception)
-	hasCode := make(map[int]bool)
-	ast.Inspect(file, func(n ast.Node) bool {
-		if _, isComment := n.(*ast.CommentGroup); n == nil || isComment {
-			return false
+	for c, line := range CommentedLines(r.Fset, file) {
+		reason, ok := strings.CutPrefix(c.Text, directive)
+		if !ok || reason != "" && !strings.ContainsAny(reason[:1], " \t") {
+			continue
 		}
-		hasCode[r.Fset.Position(n.Pos()).Line], hasCode[r.Fset.Position(n.End()).Line] = true, true
-		return true
-	})
-	for _, group := range file.Comments {
-		for _, c := range group.List {
-			reason, ok := strings.CutPrefix(c.Text, directive)
-			if !ok || reason != "" && !strings.ContainsAny(reason[:1], " \t") {
-				continue
-			}
-			e := &Exception{Place: r.place(c.Pos()), Reason: strings.TrimSpace(reason), Events: []string{}}
-			all = append(all, e)
-			line := e.Line
-			if !hasCode[line] {
-				line = r.place(group.End()).Line + 1
-			}
-			r.exceptionsByLine[line] = e
-		}
+		e := &Exception{Place: r.place(c.Pos()), Reason: strings.TrimSpace(reason), Events: []string{}}
+		all = append(all, e)
+		r.exceptionsByLine[line] = e
 	}
 	return all
+}
+
+// CommentedLines yields each comment of file with the line that it applies to. A comment that follows code applies to
+// its own line. Any other applies to the line after its comment group.
+func CommentedLines(fset *token.FileSet, file *ast.File) iter.Seq2[*ast.Comment, int] {
+	return func(yield func(*ast.Comment, int) bool) {
+		hasCode := make(map[int]bool)
+		ast.Inspect(file, func(n ast.Node) bool {
+			if _, isComment := n.(*ast.CommentGroup); n == nil || isComment {
+				return false
+			}
+			hasCode[fset.Position(n.Pos()).Line], hasCode[fset.Position(n.End()).Line] = true, true
+			return true
+		})
+		for _, group := range file.Comments {
+			for _, c := range group.List {
+				line := fset.Position(c.Pos()).Line
+				if !hasCode[line] {
+					line = fset.Position(group.End()).Line + 1
+				}
+				if !yield(c, line) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -5,8 +5,23 @@ import (
 	"go/types"
 	"slices"
 
+	"golang.org/x/tools/go/packages"
 	"golang.org/x/tools/go/types/typeutil"
 )
+
+// CountingHelpers returns the functions of pkgs that do no work of their own, so that their counters are for the work
+// of their callers. pkgs must have syntax and types.
+func CountingHelpers(pkgs []*packages.Package) map[*types.Func]bool {
+	var summaries []*summary
+	for _, p := range pkgs {
+		summaries = append(summaries, summarize(p, ""))
+	}
+	helpers := make(map[*types.Func]bool)
+	for fn, u := range newProgram(summaries).functions {
+		helpers[fn] = !u.doesMoreThanCount()
+	}
+	return helpers
+}
 
 // doesMoreThanCount reports whether u's function does work of its own, unlike a helper that only calls package
 // counters. Its counter calls are then assumed to be for that work, even if this package does not recognise the work
