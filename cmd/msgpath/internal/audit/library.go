@@ -14,16 +14,19 @@ import (
 // readsNoPayload matches the library functions that read at most a header of their arguments, by their names in the
 // form of shortName. Any other function is taken to read all that it gets, so a missing name only costs a declaration.
 var readsNoPayload = anyOf(
-	`slices\.(Clip|Grow|Chunk)`,                     // return the same bytes
-	`(bytes|strings)\.(NewReader|Reader\.Reset)`,    // keep them; probe.Reader sees what is read
-	`bytes\.NewBuffer`,                              // likewise
-	`(sync|atomic)\..*`, `pool\.(BufferPool\.)?Put`, // store a slice
-	`protoreflect\.Message\.SetUnknown`,           // likewise
-	`protowire\.Consume.*`, `varint\.FromUvarint`, // parse the number at the front
-	`binary\.(Put)?(Uv|V)arint`,                      // likewise, or write it
-	`binary\.\w+\.(Put)?Uint\d+`,                     // likewise
-	`proto\.(MarshalOptions\.)?Size`, `proto\.Reset`, // need only the lengths, or drop the fields
-	`(unix|syscall)\.(Mmap|Munmap|Madvise)`, // manage memory
+	// These return the same bytes, keep them, or let go of them. probe.Reader sees what is later read from a reader.
+	`slices\.(Clip|Grow|Chunk)`,
+	`(bytes|strings)\.(NewReader|NewBuffer|Reader\.Reset)`,
+	`(sync|atomic)\..*`, `pool\.(BufferPool\.)?Put`, `context\.WithValue`, `runtime\.KeepAlive`,
+	`protoreflect\.Message\.SetUnknown`, `proto\.Reset`,
+	`(unix|syscall)\.(Mmap|Munmap|Madvise)`,
+
+	// These read or write the numbers at the front.
+	`protowire\.Consume(Tag|Varint|Fixed\d+|Bytes|Field|FieldValue)`, `varint\.FromUvarint`,
+	`binary\.(Put)?(Uvarint|Varint)`, `binary\.\w+\.(Put)?Uint\d+`,
+
+	// These need only lengths.
+	`proto\.(MarshalOptions\.)?Size`, `sort\.Slice(Stable)?`,
 )
 
 // comparesTwo matches the library functions that read no more of two arguments than the shorter one has.
@@ -82,7 +85,7 @@ func (r rewriter) visitSelector(x *ast.SelectorExpr, parent ast.Node) {
 
 func (r rewriter) visitFunctionCall(call *ast.CallExpr, callee *types.Func, parent ast.Node) {
 	receiver := r.receiverOf(call)
-	isThroughInterface := receiver != nil && types.IsInterface(r.info.TypeOf(receiver))
+	isThroughInterface := receiver != nil && types.IsInterface(callee.Signature().Recv().Type()) // also if embedded
 	switch {
 	case isThroughInterface && isMethodOf(writerType, callee):
 		// w.Write(b)  =>  probe.Writer(w).Write(b)

@@ -2,10 +2,13 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"io"
+	"runtime"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -75,6 +78,8 @@ func store(_ *Node, b []byte) {
 	pool.Put(b)
 	var value atomic.Value
 	value.Store(b)
+	_ = context.WithValue(context.Background(), &m, b)
+	runtime.KeepAlive(b)
 	var last atomic.Pointer[pb.WakuMessage]
 	last.Store(&pb.WakuMessage{Payload: b})
 }
@@ -83,11 +88,13 @@ func arrange(_ *Node, b []byte) {
 	parts := slices.Insert([][]byte{b}, 0, b)
 	slices.Reverse(slices.Clone(parts))
 	messages := []*pb.WakuMessage{{Payload: b}, {Payload: b}}
+	sort.Slice(messages, func(i, j int) bool { return i < j })
 	slices.SortFunc(messages, func(x, y *pb.WakuMessage) int { return proto.Size(x) - proto.Size(y) })
 }
 
 func send(n *Node, b []byte) {
 	_, _ = n.stream.Write(b)
+	_, _ = (&connection{n.stream}).Write(b)
 	_, _ = io.Writer(&forwarder{n.stream}).Write(b)
 	_, _ = io.Copy(n.stream, bytes.NewReader(b))
 	_, _ = bytes.NewReader(b).WriteTo(n.stream)

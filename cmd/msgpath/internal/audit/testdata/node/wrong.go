@@ -85,6 +85,7 @@ func readers(n *Node, b []byte) {
 }
 
 func writers(n *Node, b []byte) {
+	_, _ = embeddedHash{n.hash}.Write(b)                                 // want 1 pass
 	_, _ = n.hash.Write(b)                                               // want 1 pass
 	_, _ = io.Writer(&embeddedHash{n.hash}).Write(b)                     // want 1 pass
 	_, _ = io.Writer(forwarder{n.hash}).Write(b)                         // want 1 pass
