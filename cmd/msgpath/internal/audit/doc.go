@@ -26,15 +26,18 @@
 //
 //	//msgpath:pass reason
 //
-// The comment may also stand at a call that leads to the pass, unless a library or a function that counts lies between
-// them. On a counter, it says that the counted pass is made elsewhere, so that the counter covers no other.
+// The comment may also stand at a call that leads to the pass, unless a function that counts, or a library that calls
+// back into another function, lies between them. It then covers the passes of one line, and those of lines that the
+// route also reaches through a counting function. On a counter, it says that the counted pass is made elsewhere, so
+// that the counter covers no other.
 //
 // The comment //msgpath:uncounted of msgpath vet declares no pass. Most of those say that some bytes are no payload,
 // which the audit can check.
 //
 // # Limits
 //
-// A declared line may run any number of times. The audit does not see:
+// A declared line may run any number of times. Nothing checks the bytes of a declared counter, or those of a decode.
+// The audit does not see:
 //
 //   - work that only small payloads cause, or that does not grow with the payload;
 //   - a library's work on a struct other than a WakuMessage, unless the library returns the bytes or writes them to

@@ -17,8 +17,9 @@ type Finding struct {
 
 	// Passes and Counted are per message, for all nodes of the route together.
 	Passes, Counted float64
-	Function        string // the function that counts too little, or "" if none counts
-	IsLostCounter   bool   // Calls are those of a counter that has got the Set of no node
+	Function        string     // the function that counts too little, if there is one
+	Declaration     probe.Line // the declared line that leads to the passes of several lines, if there is one
+	IsLostCounter   bool       // Calls are those of a counter that has got the Set of no node
 }
 
 // A Call is a line, followed by lines of its callers.
@@ -26,30 +27,25 @@ type Call []probe.Line
 
 func newFinding(route probe.Route, key accountKey, a *account) Finding {
 	onePass := float64(route.Messages * route.PayloadGrowth)
-	f := Finding{
-		Calls: mainCalls(a.charges), Route: route.Name, IsLostCounter: key.isLostCounter,
-		Passes: float64(a.bytes) / onePass, Counted: float64(a.countedBytes) / onePass,
-	}
-	if key.function != nil {
+	f := Finding{Calls: mainCalls(a), Route: route.Name, Passes: float64(a.bytes) / onePass}
+	switch key.kind {
+	case ofFunction:
 		f.Function = key.function.name
-	} else {
-		f.Calls = f.Calls[:1] // they have the same line
+		f.Counted = float64(a.coveredBytes) / onePass
+	case ofDeclaration:
+		f.Declaration = key.line
+	case ofLine, ofLostCounter:
+		f.Calls = f.Calls[:1] // all begin with the same line
+		f.IsLostCounter = key.kind == ofLostCounter
 	}
 	return f
 }
 
-// mainCalls returns the calls of charges in the order of their lines, without those that work only on headers.
-func mainCalls(charges []charge) (calls []Call) {
-	bytesByCall := make(map[string]int)
-	mostBytes := 0
-	for _, c := range charges {
-		bytesByCall[c.call.String()] += c.bytes
-	}
-	for _, bytes := range bytesByCall {
-		mostBytes = max(mostBytes, bytes)
-	}
-	for _, c := range charges {
-		if bytesByCall[c.call.String()] >= mostBytes/100 {
+// mainCalls returns the calls of a in the order of their lines, without those that work only on headers.
+func mainCalls(a *account) (calls []Call) {
+	bytes, most := a.bytesByCall()
+	for _, c := range a.charges {
+		if bytes[c.call.String()] >= most/100 {
 			calls = append(calls, c.call)
 		}
 	}
@@ -71,11 +67,14 @@ func (f Finding) String() string {
 	if passes == "1 passes" {
 		passes = "1 pass"
 	}
-	counted := "with no counter"
-	if f.Function != "" {
-		counted = fmt.Sprintf("but %s counts %s", f.Function, formatPasses(f.Counted))
+	cause := "with no counter"
+	switch {
+	case f.Function != "":
+		cause = fmt.Sprintf("but %s counts %s", f.Function, formatPasses(f.Counted))
+	case f.Declaration.File != "":
+		cause = fmt.Sprintf("but the declaration at %s covers only one line", f.Declaration)
 	}
-	return fmt.Sprintf("%s: %s over each payload on the route %s, %s", where, passes, f.Route, counted)
+	return fmt.Sprintf("%s: %s over each payload on the route %s, %s", where, passes, f.Route, cause)
 }
 
 // formatPasses rounds n to two decimals, and leaves out trailing zeros.

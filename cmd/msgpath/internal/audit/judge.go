@@ -14,7 +14,7 @@ func (s *source) judge(routes []probe.Route) []Finding {
 	for _, route := range routes {
 		for key, a := range s.accounts(route.Work) {
 			_, isReported := findings[key]
-			if !isReported && a.bytes-a.countedBytes >= minFaultBytes(route) {
+			if !isReported && a.bytes-a.coveredBytes >= minFaultBytes(route) {
 				findings[key] = newFinding(route, key, a)
 			}
 		}
@@ -28,16 +28,25 @@ func (s *source) judge(routes []probe.Route) []Finding {
 // Headers and batches let the work of unchanged code vary by a few kB.
 func minFaultBytes(route probe.Route) int { return route.PayloadGrowth / 2 }
 
-// An accountKey names what an account is for: a function that counts, or else one line.
+// An accountKey names what an account is for.
 type accountKey struct {
-	function      *function
-	line          probe.Line
-	isLostCounter bool // line is a counter that has got the Set of no node
+	kind     accountKind
+	function *function  // for ofFunction
+	line     probe.Line // for the other kinds
 }
 
-// An account compares the bytes of some work with the bytes that are counted for it.
+type accountKind int
+
+const (
+	ofFunction    accountKind = iota // the passes in and below a function that counts
+	ofDeclaration                    // the passes at and below a declared line
+	ofLine                           // the passes of a line, where nothing counts or declares them
+	ofLostCounter                    // the bytes of a counter that has got the Set of no node
+)
+
+// An account compares the bytes of some work with the bytes that a counter or a declaration covers.
 type account struct {
-	bytes, countedBytes int
+	bytes, coveredBytes int
 	charges             []charge
 }
 
@@ -45,6 +54,18 @@ type account struct {
 type charge struct {
 	call  Call
 	bytes int
+}
+
+// bytesByCall returns the bytes of a by the text of each call, and the most that one call has.
+func (a *account) bytesByCall() (bytes map[string]int, most int) {
+	bytes = make(map[string]int)
+	for _, c := range a.charges {
+		bytes[c.call.String()] += c.bytes
+	}
+	for _, n := range bytes {
+		most = max(most, n)
+	}
+	return bytes, most
 }
 
 type ledger map[accountKey]*account
@@ -62,40 +83,83 @@ func (l ledger) charge(key accountKey, call Call, bytes int) {
 	a.charges = append(a.charges, charge{call, bytes})
 }
 
-// accounts returns the accounts of one route's work. It leaves out what is declared.
+// accounts returns the accounts of one route's work.
 func (s *source) accounts(work []probe.Work) ledger {
-	// A library's goroutine that calls a library's function leaves no line to name.
-	work = slices.DeleteFunc(slices.Clone(work), func(w probe.Work) bool { return len(w.Stack) == 0 })
-
-	l := make(ledger)
+	var counts, passes []probe.Work
 	for _, w := range work {
-		// A lost counter still covers its pass below, so that the fault is reported once.
-		if w.IsLost && !s.hasDeclaration(w.Stack) {
-			l.charge(accountKey{line: w.Stack[0], isLostCounter: true}, innermostCalls(w.Stack), w.Bytes)
+		w.Stack = s.joinCallbacks(w.Stack)
+		switch {
+		case len(w.Stack) == 0: // a library's goroutine has called a library's function, so there is no line to name
+		case w.Kind == probe.Pass:
+			passes = append(passes, w)
+		default:
+			counts = append(counts, w)
 		}
-		if w.Kind != probe.Counted {
-			continue
+	}
+	l := make(ledger)
+	s.addCounts(l, counts)
+	s.addPasses(l, passes)
+	return l
+}
+
+// joinCallbacks returns stack without the libraries that only call back into the function that has called them, as an
+// iterator calls the body of a loop.
+func (s *source) joinCallbacks(stack []probe.Line) (joined []probe.Line) {
+	for i, line := range stack {
+		isInnerLibrary := line == probe.Line{} && i+1 < len(stack)
+		if !isInnerLibrary || s.functions[stack[i-1]] != s.functions[stack[i+1]] {
+			joined = append(joined, line)
+		}
+	}
+	return joined
+}
+
+// addCounts opens an account for each function that counts.
+func (s *source) addCounts(l ledger, counts []probe.Work) {
+	for _, w := range counts {
+		// A lost counter still covers its pass below, so that the fault is reported once.
+		if w.IsLost && s.declaration(w.Stack) < 0 {
+			l.charge(accountKey{kind: ofLostCounter, line: w.Stack[0]}, innermostCalls(w.Stack), w.Bytes)
 		}
 		// The counter belongs to the nearest function that does more than count, or else to its own.
 		owner := max(0, s.nearest(w.Stack, func(f *function) bool { return !f.onlyCounts }))
-		if !s.hasDeclaration(w.Stack[:owner+1]) {
-			l.open(accountKey{function: s.functions[w.Stack[owner]]}).countedBytes += w.Bytes
+		if w.Kind == probe.Counted && s.declaration(w.Stack[:owner+1]) < 0 {
+			l.open(accountKey{function: s.functions[w.Stack[owner]]}).coveredBytes += w.Bytes
 		}
 	}
-	for _, w := range work {
-		if w.Kind != probe.Pass {
-			continue
-		}
+}
+
+// addPasses charges each pass to the nearest declaration or counting function on its stack, or else to its own line.
+func (s *source) addPasses(l ledger, passes []probe.Work) {
+	var declared []charge // each call ends with the declared line
+	isCounted := make(map[probe.Line]bool)
+	for _, w := range passes {
+		line := w.Stack[0]
 		owner := s.nearest(w.Stack, func(f *function) bool { return l[accountKey{function: f}] != nil })
+		declaration := s.declaration(w.Stack)
 		switch {
-		case owner < 0 && !s.hasDeclaration(w.Stack):
-			l.charge(accountKey{line: w.Stack[0]}, innermostCalls(w.Stack), w.Bytes)
-		case owner >= 0 && !s.hasDeclaration(w.Stack[:owner+1]):
-			call := slices.Compact(Call{w.Stack[0], w.Stack[owner]})
-			l.charge(accountKey{function: s.functions[w.Stack[owner]]}, call, w.Bytes)
+		case declaration >= 0 && (owner < 0 || declaration <= owner):
+			declared = append(declared, charge{slices.Compact(Call{line, w.Stack[declaration]}), w.Bytes})
+		case owner >= 0:
+			isCounted[line] = true
+			l.charge(accountKey{function: s.functions[w.Stack[owner]]}, slices.Compact(Call{line, w.Stack[owner]}), w.Bytes)
+		default:
+			l.charge(accountKey{kind: ofLine, line: line}, innermostCalls(w.Stack), w.Bytes)
 		}
 	}
-	return l
+
+	// A declaration covers the passes of one line, so that a declared call does not hide new work in its callee. It also
+	// covers the lines that counters check for other callers, such as those of a hash.
+	for _, c := range declared {
+		if !isCounted[c.call[0]] {
+			l.charge(accountKey{kind: ofDeclaration, line: c.call[len(c.call)-1]}, c.call, c.bytes)
+		}
+	}
+	for key, a := range l {
+		if key.kind == ofDeclaration {
+			_, a.coveredBytes = a.bytesByCall()
+		}
+	}
 }
 
 // nearest returns the index of the first line in stack whose function matches, or -1.
@@ -106,10 +170,10 @@ func (s *source) nearest(stack []probe.Line, matches func(*function) bool) int {
 	})
 }
 
-// hasDeclaration reports whether stack has a declared line before its first library. So the declaration of a call into
-// a library does not cover the library's callbacks, such as validators.
-func (s *source) hasDeclaration(stack []probe.Line) bool {
-	return slices.ContainsFunc(beforeLibrary(stack), func(line probe.Line) bool { return s.isDeclared[line] })
+// declaration returns the index of the first declared line in stack, or -1. It stops at the first library, so the
+// declaration of a call into a library does not cover the library's callbacks, such as validators.
+func (s *source) declaration(stack []probe.Line) int {
+	return slices.IndexFunc(beforeLibrary(stack), func(line probe.Line) bool { return s.isDeclared[line] })
 }
 
 func beforeLibrary(stack []probe.Line) []probe.Line {
@@ -122,7 +186,7 @@ func beforeLibrary(stack []probe.Line) []probe.Line {
 // innermostCalls returns the first line of stack with its nearest callers. If the first line is in a function that
 // many others call, such as a hash, the fault is in a caller.
 func innermostCalls(stack []probe.Line) Call {
-	const maxLines = 4
+	const maxLines = 3
 	own := beforeLibrary(stack)
 	return own[:min(len(own), maxLines)]
 }

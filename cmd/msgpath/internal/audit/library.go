@@ -25,6 +25,9 @@ var readsNoPayload = anyOf(
 	`protowire\.Consume(Tag|Varint|Fixed\d+|Bytes|Field|FieldValue)`, `varint\.FromUvarint`,
 	`binary\.(Put)?(Uvarint|Varint)`, `binary\.\w+\.(Put)?Uint\d+`,
 
+	// These read only what they cut off the ends.
+	`(bytes|strings)\.Trim(Left|Right|Space)?`,
+
 	// These need only lengths.
 	`proto\.(MarshalOptions\.)?Size`, `sort\.Slice(Stable)?`,
 )

@@ -21,7 +21,7 @@ func TestAudit(t *testing.T) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	audited := maps.Clone(routes)
 	for _, path := range []relay.Path{relay.PathBaseline, relay.PathEnvelope} {
-		audited["gossip on "+path.String()] = route{run: func(n *network) {
+		audited["gossip ("+path.String()+")"] = route{run: func(n *network) {
 			n.path = path
 			gossip.run(n)
 		}}

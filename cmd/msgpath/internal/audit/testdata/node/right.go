@@ -24,7 +24,7 @@ import (
 var Right = []func(*Node, []byte){
 	lookUpNames, reslice, readHeader, compareHeader, store, arrange, send,
 	countedHash, countedByHelper, countedByWrapper, countedByDefer, countedInChunks, countedInCallback,
-	countedThroughReader, countedBase64, countedMarshal, sharedDigest, declared, keepCompiling,
+	countedThroughReader, countedBase64, countedMarshal, sharedDigest, declared, declaredSharedHash, keepCompiling,
 }
 
 // lookUpNames stands for a node that polls more often while it waits for a large payload.
@@ -66,6 +66,7 @@ func compareHeader(_ *Node, b []byte) {
 	magic := []byte("magic")
 	_ = bytes.HasPrefix(b, magic) || bytes.HasSuffix(b, magic) || bytes.Equal(b, magic) || bytes.Equal(b, nil)
 	_ = bytes.TrimPrefix(b, magic)
+	_ = bytes.TrimRight(bytes.TrimSpace(b), "\r\n")
 	_, _ = bytes.CutSuffix(b, magic)
 	_ = strings.HasPrefix(asString(b), "magic") || string(b) == "magic"
 }
@@ -163,6 +164,28 @@ func declared(n *Node, b []byte) {
 	copy(n.buffer, b)
 	copy(n.buffer, b) // another comment //msgpath:pass after another comment
 	_ = checksum(b)   //msgpath:pass at a call that leads to the pass
+}
+
+// declaredSharedHash declares a call of a hash with two lines, one of them below a library's iterator.
+func declaredSharedHash(n *Node, b []byte) {
+	countedInHalves(n, b)
+	verifyHash(b)
+}
+
+func countedInHalves(n *Node, b []byte) {
+	hashHalves(n, b)
+	counters.Hash(n.Counts, site, len(b))
+}
+
+func verifyHash(b []byte) {
+	hashHalves(New(), b) //msgpath:pass verifies the hash
+}
+
+func hashHalves(n *Node, b []byte) {
+	for chunk := range slices.Chunk(b[:len(b)/2], 1000) {
+		_, _ = n.hash.Write(chunk)
+	}
+	_, _ = n.hash.Write(b[len(b)/2:])
 }
 
 // keepCompiling has forms that a careless probe would break.

@@ -22,7 +22,7 @@ import (
 var Wrong = []func(*Node, []byte){
 	builtins, loops, stringOperators, libraries, readers, writers, indirect,
 	secondHash, secondHashBesideHelper, refundedHash, decodeIsNoCover, declaredCounter, zeroSet, otherSet,
-	withoutReason, callbackOfDeclaredCall,
+	withoutReason, callbackOfDeclaredCall, newWorkBelowDeclaredCall,
 }
 
 func builtins(n *Node, b []byte) {
@@ -143,8 +143,20 @@ func withoutReason(n *Node, b []byte) {
 }
 
 func callbackOfDeclaredCall(n *Node, b []byte) {
-	callback := func() {
-		copy(n.buffer, b) // want 1 pass
+	new(sync.Once).Do(copier(n, b)) //msgpath:pass covers no callback
+}
+
+func copier(n *Node, b []byte) func() {
+	return func() {
+		copy(n.buffer, b) // want with no counter
 	}
-	new(sync.Once).Do(callback) //msgpath:pass covers no callback
+}
+
+func newWorkBelowDeclaredCall(n *Node, b []byte) {
+	copyAndScan(n, b) //msgpath:pass copies b
+}
+
+func copyAndScan(n *Node, b []byte) {
+	copy(n.buffer, b)
+	_ = bytes.IndexByte(b, 0) // want covers only one line
 }
