@@ -104,6 +104,17 @@ func Func[F any](f F) F {
 	return probed.Interface().(F)
 }
 
+// Trim returns a function that calls trim, such as bytes.TrimLeft, and records a pass over what that has cut off.
+func Trim[F any](trim F) F {
+	original := reflect.ValueOf(trim)
+	probed := reflect.MakeFunc(original.Type(), func(args []reflect.Value) []reflect.Value {
+		results := original.Call(args)
+		record(origin{kind: Pass, stack: callers()}, args[0].Len()-results[0].Len())
+		return results
+	})
+	return probed.Interface().(F)
+}
+
 // A countFunc is a function of package counters that counts n bytes, such as counters.Hash.
 type countFunc = func(set counters.Set, site counters.Site, n int)
 

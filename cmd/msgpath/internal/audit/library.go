@@ -25,15 +25,15 @@ var readsNoPayload = anyOf(
 	`protowire\.Consume(Tag|Varint|Fixed\d+|Bytes|Field|FieldValue)`, `varint\.FromUvarint`,
 	`binary\.(Put)?(Uvarint|Varint)`, `binary\.\w+\.(Put)?Uint\d+`,
 
-	// These read only what they cut off the ends.
-	`(bytes|strings)\.Trim(Left|Right|Space)?`,
-
 	// These need only lengths.
 	`proto\.(MarshalOptions\.)?Size`, `sort\.Slice(Stable)?`,
 )
 
 // comparesTwo matches the library functions that read no more of two arguments than the shorter one has.
 var comparesTwo = anyOf(`(bytes|strings|slices)\.(Equal|EqualFold|Compare|(Has|Trim|Cut)(Prefix|Suffix))`)
+
+// trimsEnds matches the library functions that read only what they cut off their first argument.
+var trimsEnds = anyOf(`(bytes|strings)\.Trim(Left|Right|Space)?`)
 
 func anyOf(patterns ...string) *regexp.Regexp {
 	return regexp.MustCompile(`^(` + strings.Join(patterns, "|") + `)$`)
@@ -118,6 +118,9 @@ func (r rewriter) visitFunctionCall(call *ast.CallExpr, callee *types.Func, pare
 		if len(call.Args) == 2 && r.holdsBytes(call.Args[0]) && r.holdsBytes(call.Args[1]) {
 			r.wrapAll(call.Args[0], call.Args[1], "Shorter(")
 		}
+	case trimsEnds.MatchString(shortName(callee)):
+		// bytes.TrimSpace(b)  =>  probe.Trim(bytes.TrimSpace)(b)
+		r.wrap(call.Fun, "Trim")
 	default:
 		r.visitLibraryCall(call, callee, parent)
 	}

@@ -67,6 +67,7 @@ func libraries(_ *Node, b []byte) {
 	_ = ed25519.Verify(make([]byte, ed25519.PublicKeySize), b, make([]byte, ed25519.SignatureSize)) // want 1 pass
 	_ = bytes.Equal(b, b)                                                                           // want 1 pass
 	_ = bytes.HasPrefix(b, b)                                                                       // want 1 pass
+	_ = bytes.TrimLeft(b, "\x01")                                                                   // want 1 pass
 	_ = bytes.IndexByte(b, 0)                                                                       // want 1 pass
 	_ = slices.Contains(b, 0)                                                                       // want 1 pass
 	_ = bytes.Join([][]byte{b, b}, nil)                                                             // want 2 passes
