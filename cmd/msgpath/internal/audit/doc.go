@@ -26,6 +26,9 @@
 //
 //	//msgpath:pass reason
 //
+// In a library call of several lines, the pass is on the line of the payload. Declaring the whole call would also hide
+// new work in its other arguments.
+//
 // The comment may also stand at a call that leads to the pass, unless a function that counts, or a library that calls
 // back into another function, lies between them. It then covers the passes of one line, and those of lines that the
 // route also reaches through a counting function. On a counter, it says that the counted pass is made elsewhere, so
@@ -36,7 +39,7 @@
 //
 // # Limits
 //
-// A declared line may run any number of times. Nothing checks the bytes of a declared counter, or those of a decode.
+// A declared line may make any number of passes. Nothing checks the bytes of a declared counter, or those of a decode.
 // The audit does not see:
 //
 //   - work that only small payloads cause, or that does not grow with the payload;

@@ -144,13 +144,5 @@ func declaredLines(fset *token.FileSet, file *ast.File) (numbers []int) {
 			numbers = append(numbers, number)
 		}
 	}
-	// A probe has the line of its argument, which need not be the line on which the declared call begins.
-	for n := range ast.Preorder(file) {
-		if call, isCall := n.(*ast.CallExpr); isCall && slices.Contains(numbers, fset.Position(call.Pos()).Line) {
-			for _, arg := range call.Args {
-				numbers = append(numbers, fset.Position(arg.Pos()).Line)
-			}
-		}
-	}
 	return numbers
 }

@@ -164,11 +164,6 @@ func declared(n *Node, b []byte) {
 	copy(n.buffer, b)
 	copy(n.buffer, b) // another comment //msgpath:pass after another comment
 	_ = checksum(b)   //msgpath:pass at a call that leads to the pass
-	//msgpath:pass above a call of several lines
-	_ = bytes.IndexByte(
-		b,
-		0,
-	)
 }
 
 // declaredSharedHash declares a call of a hash with two lines, one of them below a library's iterator.
