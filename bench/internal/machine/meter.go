@@ -5,6 +5,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/process/meter"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -16,20 +17,13 @@ import (
 // heap samples than NewMeter made room for.
 type Meter struct {
 	wallTime       time.Duration
-	startUsage     usage // the reading at Start, plus all that Exclude has deducted from the run
-	stopUsage      usage
+	startUsage     meter.Usage // the reading at Start, plus all that Exclude has deducted from the run
+	stopUsage      meter.Usage
 	liveHeapBefore uint64 // live heap bytes before the run
 	ballastBytes   int
 	memStats       runtime.MemStats
 	heapMetric     []metrics.Sample
 	heapSamples    []verdict.Sample // heap sizes, including dead objects that are not yet swept
-}
-
-// usage is a reading of the process's cumulative CPU time, allocations and GC cycles.
-type usage struct {
-	cpu            time.Duration
-	bytes, objects uint64
-	gcCycles       uint32
 }
 
 // NewMeter returns a meter with room for the given number of heap samples. It subtracts ballastBytes from each sample.
@@ -42,11 +36,6 @@ func NewMeter(samples, ballastBytes int) *Meter {
 	}
 	metrics.Read(m.heapMetric) // the first reading sets up the runtime's own tables
 	return m
-}
-
-func (m *Meter) readUsage() usage {
-	runtime.ReadMemStats(&m.memStats)
-	return usage{processCPU(), m.memStats.TotalAlloc, m.memStats.Mallocs, m.memStats.NumGC}
 }
 
 func (m *Meter) liveHeap() uint64 {
@@ -63,10 +52,10 @@ func (m *Meter) RecordInitialHeap() {
 }
 
 // Start begins the measurement.
-func (m *Meter) Start() { m.startUsage = m.readUsage() }
+func (m *Meter) Start() { m.startUsage = meter.Read() }
 
 // Stop ends the measurement.
-func (m *Meter) Stop() { m.stopUsage = m.readUsage() }
+func (m *Meter) Stop() { m.stopUsage = meter.Read() }
 
 // Time calls slice, and adds the duration of the call to the wall time.
 func (m *Meter) Time(slice func() error) error {
@@ -82,13 +71,13 @@ func (m *Meter) Time(slice func() error) error {
 func (m *Meter) Exclude(work func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cpu := threadCPU()
-	before := m.readUsage()
+	cpu := meter.ThreadCPU()
+	before := meter.Read()
 	err := work()
-	after := m.readUsage()
-	m.startUsage.cpu += threadCPU() - cpu
-	m.startUsage.bytes += after.bytes - before.bytes
-	m.startUsage.objects += after.objects - before.objects
+	after := meter.Read()
+	m.startUsage.CPU += meter.ThreadCPU() - cpu
+	m.startUsage.Bytes += after.Bytes - before.Bytes
+	m.startUsage.Objects += after.Objects - before.Objects
 	return err
 }
 
@@ -111,12 +100,12 @@ func (m *Meter) Samples(messages int) []verdict.Sample {
 		peak = max(peak, h.Value)
 	}
 	return append([]verdict.Sample{
-		{Metric: verdict.CPUTime, Value: max(0, m.stopUsage.cpu-m.startUsage.cpu).Seconds() / n},
+		{Metric: verdict.CPUTime, Value: max(0, m.stopUsage.CPU-m.startUsage.CPU).Seconds() / n},
 		{Metric: verdict.WallTime, Value: m.wallTime.Seconds() / n},
-		{Metric: verdict.Allocated, Value: float64(m.stopUsage.bytes-m.startUsage.bytes) / n},
-		{Metric: verdict.Allocations, Value: float64(m.stopUsage.objects-m.startUsage.objects) / n},
+		{Metric: verdict.Allocated, Value: float64(m.stopUsage.Bytes-m.startUsage.Bytes) / n},
+		{Metric: verdict.Allocations, Value: float64(m.stopUsage.Objects-m.startUsage.Objects) / n},
 		{Metric: verdict.PeakHeap, Value: peak},
 		{Metric: verdict.LiveHeap, Value: float64(m.liveHeap()) - float64(m.liveHeapBefore)},
-		{Metric: verdict.Collections, Value: float64(m.stopUsage.gcCycles - m.startUsage.gcCycles)},
+		{Metric: verdict.Collections, Value: float64(m.stopUsage.GCCycles - m.startUsage.GCCycles)},
 	}, m.heapSamples...)
 }

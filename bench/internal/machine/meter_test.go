@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/process/meter"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -77,7 +78,7 @@ func TestMeterSampleAllocatesNothing(t *testing.T) {
 func burnCPU(d time.Duration) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	for end := threadCPU() + d; threadCPU() < end; {
+	for end := meter.ThreadCPU() + d; meter.ThreadCPU() < end; {
 		runtime.KeepAlive(rand.Uint64())
 	}
 }
@@ -94,7 +95,7 @@ func TestMeterChargesBackgroundWorkAndNotTheHarness(t *testing.T) {
 	})
 	burnCPU(20 * time.Millisecond) // outside Time and Exclude: counts as CPU time, but not as wall time
 	m.Stop()
-	cpu := m.stopUsage.cpu - m.startUsage.cpu
+	cpu := m.stopUsage.CPU - m.startUsage.CPU
 	if cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wallTime != 0 {
 		t.Errorf("CPU time %v, wall time %v, want about 40 ms and none", cpu, m.wallTime)
 	}

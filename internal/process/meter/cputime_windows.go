@@ -1,4 +1,4 @@
-package machine
+package meter
 
 import (
 	"fmt"
@@ -17,8 +17,8 @@ var (
 // processCPU returns the user and system time of the process so far.
 func processCPU() time.Duration { return readTimes(getProcessTimes, windows.CurrentProcess()) }
 
-// threadCPU returns the user and system time of the calling thread so far.
-func threadCPU() time.Duration { return readTimes(getThreadTimes, windows.CurrentThread()) }
+// ThreadCPU returns the user and system time of the calling thread so far.
+func ThreadCPU() time.Duration { return readTimes(getThreadTimes, windows.CurrentThread()) }
 
 // readTimes returns the user and system time of a process or thread. The times have the resolution of the
 // scheduler's tick, so short runs are noisy.
@@ -27,7 +27,7 @@ func readTimes(get *windows.LazyProc, handle windows.Handle) time.Duration {
 	ok, _, err := get.Call(uintptr(handle), uintptr(unsafe.Pointer(&created)), uintptr(unsafe.Pointer(&exited)),
 		uintptr(unsafe.Pointer(&kernel)), uintptr(unsafe.Pointer(&user)))
 	if ok == 0 {
-		panic(fmt.Sprintf("bench: read CPU times: %v", err)) // only a wrong argument makes the call fail
+		panic(fmt.Sprintf("meter: read CPU times: %v", err)) // only a wrong argument makes the call fail
 	}
 	return time.Duration(100 * (kernel + user))
 }
