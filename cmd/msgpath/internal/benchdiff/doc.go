@@ -9,5 +9,7 @@
 // build, lets the two run in alternating time slices on one CPU, and yields the ratio of their times. Package rounds
 // chooses the number of rounds from a pilot: a few preliminary rounds that measure the noise.
 //
+// A route cannot pause between slices, so in a round of the scenario [Routes] both builds run at the same time.
+//
 // The program in ./power measures how often the comparison detects a slowdown, and how often it reports a false one.
 package benchdiff
