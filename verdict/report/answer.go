@@ -40,13 +40,10 @@ type answer struct {
 type finding struct {
 	Text  string
 	Lines []string
-	Links []link // to the tables that show a cause's rise
+	Links []link // to the cells that show a cause's rise; set by withLinks
 
 	places []diff.Change // the changed counts of a cause
 }
-
-// link leads to the element of the page that has the given ID.
-type link struct{ Text, ID string }
 
 // ExitCode returns the exit code of the worst verdict on the page. It returns verdict.ExitOK if the page has no
 // verdict.
