@@ -22,6 +22,7 @@ const maxSitesWithBar = 20
 type tracedSeries struct {
 	Blocks    *chartRow // nil if there are no charts, or if withOpening has moved them
 	Headlines []string
+	Name      string // text of the link to this part; all parts may have the same Title
 	Title     string // heading of the list of call sites
 	Totals    []eventTotal
 	Sites     []siteRow
@@ -115,7 +116,10 @@ func newAllTracedSeries(traces []Trace) (all []tracedSeries) {
 }
 
 func newTracedSeries(traces []Trace, run verdict.Run, sites []verdict.CallSite) tracedSeries {
-	s := tracedSeries{Title: "Bytes processed per message, by call site", Blocks: newTracedChartRow(traces, run, sites), Findings: newFindingCards(traces, run)}
+	s := tracedSeries{
+		Name: "Call sites of " + run.Label(), Title: "Bytes processed per message, by call site",
+		Blocks: newTracedChartRow(traces, run, sites), Findings: newFindingCards(traces, run),
+	}
 	if run.Unit == verdict.UnitEstimate {
 		s.Title = "Bytes processed in total, by call site"
 	}
