@@ -147,3 +147,34 @@ func TestSavingIsNotMarked(t *testing.T) {
 		t.Error("a saving is shown as a rise")
 	}
 }
+
+// timedRoutes returns only the routes of p, with five runs of each. A message takes about the given CPU time.
+func timedRoutes(p Page, seconds float64) (timed verdict.Record) {
+	routes := p.Run.Only(func(s verdict.Series, _ int) bool { return s.Scenario == verdict.RouteScenario })
+	for number := 1; number <= 5; number++ {
+		for _, run := range routes.Runs {
+			run.Number = number
+			timed.Runs = append(timed.Runs, run)
+			value := seconds * (1 + float64(number)/100)
+			sample := verdict.Sample{Series: run.Series, Metric: verdict.CPUTime, Run: number, Value: value}
+			timed.Samples = append(timed.Samples, sample)
+		}
+		for _, f := range routes.Facts {
+			f.Run = number
+			timed.Facts = append(timed.Facts, f)
+		}
+	}
+	return timed
+}
+
+func TestRiseOnARouteWithSeveralTimedRuns(t *testing.T) {
+	p := Page{Before: new(timedRoutes(routesPage(t), 1e-3)), Run: timedRoutes(riseOnRoute(t), 2e-3)}
+	p.Diff = new(diff.Compare(*p.Before, p.Run, diff.Options{}))
+	wantRoutes(t, p, "outbox-resend: 0 2 1 1 1 5 1", "store: 1 0 0 2 (+1) 0 3 (+1) 4", "filter: 1 0 0 1 0 2 1")
+	page := string(render(t, WriteHTML, p))
+	for _, text := range []string{">route store/100B</a>", "CPU time per message", "Medians before and after"} {
+		if !strings.Contains(page, text) {
+			t.Errorf("the page lacks %q", text)
+		}
+	}
+}
