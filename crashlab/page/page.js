@@ -150,8 +150,25 @@ function reveal(step) {
   else if (!traces[1]) text += " Choose one to read it.";
   $("output", player).ariaLive = timer ? "off" : "polite";
   $("output", player).textContent = slider.ariaValueText = text;
-  if (at !== null) traces[0][Math.min(at, traces[0].length - 1)].scrollIntoView({block: "nearest"});
   return at === last;
+}
+
+// currentRow returns the row of the chosen run's last revealed step.
+const currentRow = () => $("tr.at", main);
+
+// goTo reveals a step and scrolls to it. It returns whether that step is the last.
+function goTo(step) {
+  const isLastStep = reveal(step);
+  currentRow().scrollIntoView({block: "nearest"});
+  return isLastStep;
+}
+
+// advance plays the next step. The page follows the steps only while the reader has the current one in view.
+function advance() {
+  const {top, bottom} = currentRow().getBoundingClientRect();
+  const isInView = bottom > 0 && top < innerHeight;
+  const isLastStep = isInView ? goTo(at + 1) : reveal(at + 1);
+  if (isLastStep) pause();
 }
 
 function pause() {
@@ -163,16 +180,16 @@ function pause() {
 function step(by) {
   pause();
   const last = slider.max - 1;
-  reveal(Math.max(0, Math.min(last, at === null ? (by < 0 ? last - 1 : 0) : at + by)));
+  goTo(Math.max(0, Math.min(last, at === null ? (by < 0 ? last - 1 : 0) : at + by)));
 }
 
 function play() {
   if (timer) return pause();
   const restart = at === null || at === slider.max - 1;
-  const isLastStep = reveal(restart ? 0 : at + 1);
+  const isLastStep = goTo(restart ? 0 : at + 1);
   if (isLastStep) return;
   $(".play").textContent = "Pause";
-  timer = setInterval(() => reveal(at + 1) && pause(), 900);
+  timer = setInterval(advance, 900);
 }
 
 // sheet returns what a panel shows.
@@ -227,14 +244,14 @@ document.addEventListener("click", ({target}) => {
   if (button?.dataset.sheet) save(button.dataset.sheet);
   if (row && panels.contains(row)) {
     pause();
-    reveal(row.sectionRowIndex);
+    goTo(row.sectionRowIndex);
   }
 });
 $(".choices").addEventListener("change", update);
 $(".play").addEventListener("click", play);
 $(".back").addEventListener("click", () => step(-1));
 $(".step").addEventListener("click", () => step(1));
-slider.addEventListener("input", () => { pause(); reveal(slider.value - 1); });
+slider.addEventListener("input", () => { pause(); goTo(slider.value - 1); });
 $(".words").addEventListener("click", ({target}) => target.ariaPressed = panels.classList.toggle("as-words"));
 $(".compare").addEventListener("click", () => {
   pinned = pinned === null ? chosen : null;
