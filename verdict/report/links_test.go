@@ -40,6 +40,25 @@ func TestEachLinkHasOneTarget(t *testing.T) {
 	}
 }
 
+func TestTotalsLinkToTheirCallSites(t *testing.T) {
+	page := render(t, WriteHTML, routesPage(t))
+	for row, want := range map[string][]string{
+		"store":                        {"route store", "100kB"},
+		"macro raw&#43;waku&#43;light": {"macro", "raw&#43;<wbr>waku&#43;<wbr>light"},
+	} {
+		ids := submatches(`<a href="#([^"]*)">`+row+`</a>`, page)
+		if len(ids) != 1 {
+			t.Fatalf("%s has the links %q", row, ids)
+		}
+		above, below, _ := bytes.Cut(page, []byte(` id="`+ids[0]+`">`))
+		folds := submatches(`<summary>(.*?)</summary>`, above)
+		column, _, _ := bytes.Cut(below, []byte("</th>"))
+		if got := []string{folds[len(folds)-1], string(column)}; !slices.Equal(got, want) {
+			t.Errorf("%s leads to the fold and column %q, want %q", row, got, want)
+		}
+	}
+}
+
 func TestSectionsAreLinkedFromTheTop(t *testing.T) {
 	for name, p := range map[string]Page{"bench": routesPage(t), "lock": pages(t)["lock"], "delivery": delivery(t)} {
 		top, below, _ := bytes.Cut(render(t, WriteHTML, p), []byte("</section>"))
