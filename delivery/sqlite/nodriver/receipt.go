@@ -16,7 +16,8 @@ import (
 // the receipt that is reserved for the Exact of an entry with a ChosenKey. So id + chosen_by is the message's id.
 const (
 	// The last column is a delivery.State. A message without a row in delivery_work is completed.
-	findReceiptSQL = `SELECT r.id + r.chosen_by, r.at, r.fingerprint, r.reserved, r.chosen_by <> 0, CASE w.state WHEN 3 THEN 2 ELSE w.state IS NULL END
+	findReceiptSQL = `SELECT r.id + r.chosen_by AS id, r.at, r.fingerprint, r.reserved, r.chosen_by <> 0 AS chosen,
+			CASE w.state WHEN 3 THEN 2 ELSE w.state IS NULL END AS state
 		FROM delivery_receipts r LEFT JOIN delivery_work w ON w.id = r.id + r.chosen_by
 		WHERE r.queue = ? AND r.identity = ? AND r.tenant = ?`
 
@@ -24,9 +25,6 @@ const (
 		VALUES (?1, ?2, ?3, ?4, iif(?7, 0, ?5), iif(?7, ?5, 0), ?6, TRUE) ON CONFLICT DO NOTHING`
 
 	unreserveSQL = `DELETE FROM delivery_receipts WHERE queue = ? AND identity = ? AND tenant = x'' AND reserved`
-
-	insertKeyedMessageSQL = `INSERT INTO delivery_messages (id, queue, at, tenant, identity, topic, data, receipt, chosen_key)
-		VALUES (?, ?, ?, ?, ?, ?, ?, nullif(?, ?5), nullif(?, x''))`
 )
 
 // receiptRow is a row of delivery_receipts. Its ID is 0 if no row was found.
@@ -37,17 +35,27 @@ type receiptRow struct {
 	hasChosenKey bool // the receipt was reserved as the Exact of an entry with a ChosenKey
 }
 
-func (d *Database) readReceipt(
-	ctx context.Context, tx *sql.Tx, queue int64, identity delivery.Identity, tenant string,
-) (r receiptRow, err error) {
+// readReceipt returns the receipt with the given identity and tenant. find is the statement of findReceiptSQL.
+func readReceipt(
+	ctx context.Context, find *sql.Stmt, queue int64, identity delivery.Identity, tenant string,
+) (receiptRow, error) {
+	rows, err := find.QueryContext(ctx, queue, identity[:], []byte(tenant))
+	if err != nil {
+		return receiptRow{}, err
+	}
+	defer rows.Close()
+	if !rows.Next() {
+		return receiptRow{}, rows.Err()
+	}
+	r := receiptRow{Answer: delivery.Duplicate}
 	var at int64
 	var fingerprint sql.RawBytes
-	err = d.queryRows(ctx, tx, findReceiptSQL, []any{queue, identity[:], []byte(tenant)},
-		[]any{&r.ID, &at, &fingerprint, &r.reserved, &r.hasChosenKey, &r.State},
-		func() { copy(r.fingerprint[:], fingerprint) })
+	if err := rows.Scan(&r.ID, &at, &fingerprint, &r.reserved, &r.hasChosenKey, &r.State); err != nil {
+		return receiptRow{}, err
+	}
 	r.At = time.UnixMilli(at)
-	r.Answer = delivery.Duplicate
-	return r, err
+	copy(r.fingerprint[:], fingerprint)
+	return r, nil
 }
 
 // appliesTo reports whether r was found and may be matched against e. An entry with a Key ignores reserved receipts.
@@ -58,8 +66,8 @@ func (r receiptRow) appliesTo(e *delivery.Entry) bool {
 // findCopies returns the receipts of the stored messages that match e.Aliases or e.Exact. If e has no ChosenKey, all
 // matches are in duplicates. Otherwise only those with e's Identity are. The other matches are messages that were
 // stored without a chosen key, and are in adoptable.
-func (d *Database) findCopies(
-	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry,
+func findCopies(
+	ctx context.Context, find *sql.Stmt, queue int64, e *delivery.Entry,
 ) (duplicates, adoptable []delivery.Receipt, err error) {
 	add := func(a delivery.Alias, r receiptRow) {
 		if e.ChosenKey != "" && a.Identity != e.Identity {
@@ -68,23 +76,26 @@ func (d *Database) findCopies(
 			duplicates = append(duplicates, r.Receipt)
 		}
 	}
-	for _, a := range e.Aliases {
-		r, err := d.readReceipt(ctx, tx, queue, a.Identity, a.Tenant)
-		if err != nil {
+	var exact receiptRow
+	hasExact := e.Exact != delivery.Alias{}
+	if hasExact {
+		if exact, err = readReceipt(ctx, find, queue, e.Exact.Identity, e.Exact.Tenant); err != nil {
 			return nil, nil, err
+		}
+	}
+	for _, a := range e.Aliases {
+		r := exact // one of the aliases usually names the same receipt
+		if !hasExact || a.Identity != e.Exact.Identity || a.Tenant != e.Exact.Tenant {
+			if r, err = readReceipt(ctx, find, queue, a.Identity, a.Tenant); err != nil {
+				return nil, nil, err
+			}
 		}
 		if r.appliesTo(e) && !r.hasChosenKey && (a.Fingerprint == r.fingerprint || a.Fingerprint == [32]byte{}) {
 			add(a, r)
 		}
 	}
-	if a := e.Exact; a != (delivery.Alias{}) {
-		r, err := d.readReceipt(ctx, tx, queue, a.Identity, a.Tenant)
-		if err != nil {
-			return nil, nil, err
-		}
-		if r.ID != 0 && a.Fingerprint == r.fingerprint && (!r.hasChosenKey || e.ChosenKey == "") {
-			add(a, r)
-		}
+	if exact.ID != 0 && e.Exact.Fingerprint == exact.fingerprint && (!exact.hasChosenKey || e.ChosenKey == "") {
+		add(e.Exact, exact)
 	}
 	return duplicates, adoptable, nil
 }
@@ -94,14 +105,18 @@ func (d *Database) findCopies(
 func (d *Database) findFirstCopy(
 	ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry,
 ) (first delivery.Receipt, adoptable []delivery.Receipt, err error) {
-	own, err := d.readReceipt(ctx, tx, queue, e.Identity, e.Tenant)
+	find, err := d.statement(ctx, tx, findReceiptSQL)
+	if err != nil {
+		return first, nil, err
+	}
+	own, err := readReceipt(ctx, find, queue, e.Identity, e.Tenant)
 	if !own.appliesTo(e) {
 		own.ID = 0
 	}
 	if err != nil || own.ID != 0 && own.fingerprint == e.Fingerprint {
 		return own.Receipt, nil, err
 	}
-	duplicates, adoptable, err := d.findCopies(ctx, tx, queue, e)
+	duplicates, adoptable, err := findCopies(ctx, find, queue, e)
 	if len(duplicates) > 0 {
 		return duplicates[0], nil, nil
 	}
