@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Caveats returns notes on the limitations of a verdict on the traces in r, such as runs with too few messages.
+// Caveats returns notes on the limitations of a verdict on r, such as traces with too few messages.
 func Caveats(r verdict.Record) (notes []string) {
 	var shortRuns, withoutAllocs []string
 	for _, run := range r.Runs {
@@ -45,7 +45,21 @@ func Caveats(r verdict.Record) (notes []string) {
 			notes = append(notes, "not traced: "+what)
 		}
 	}
+	if hasRoundedUntimedRows(r) {
+		notes = append(notes, "another program has rounded the MB in the CSV, which can hide a rise in the bytes of a route "+
+			"or an untimed run: give the original file, or bench.json")
+	}
 	return slices.Compact(notes)
+}
+
+// hasRoundedUntimedRows reports whether r is from a bench.csv in which an untimed row is no longer precise to the byte.
+func hasRoundedUntimedRows(r verdict.Record) bool {
+	isRounded := func(run verdict.Run) bool { return format.Format(r.FormatOf(run)) == format.CSV && !run.HasWholeBytes }
+	if !slices.ContainsFunc(r.Runs, isRounded) {
+		return false
+	}
+	_, untimed := r.SplitUntimed()
+	return slices.ContainsFunc(untimed.Runs, isRounded)
 }
 
 // noteWithNames returns a slice of one note: note, followed by the first few names. It returns nil if names is empty.
