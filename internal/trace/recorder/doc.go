@@ -6,6 +6,7 @@
 // top-level name, and replaces host.go with the runtime's internals. That has consequences:
 //
 //   - The files import only unsafe, and nothing in them may escape to the heap.
+//   - The user's Go compiles them, so each names the oldest supported release in a build constraint.
 //   - [Move], [Allocate] and whatever systemstack runs must not allocate, block or store a pointer.
 //   - Instrumented packages call the exported functions without importing anything, so their
 //     signatures have only predeclared types.

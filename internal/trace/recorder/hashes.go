@@ -1,3 +1,5 @@
+//go:build go1.24
+
 package recorder
 
 // An openHash tracks a hash that a goroutine is feeding, so that its pieces (calls of Write) add up to one event. It is

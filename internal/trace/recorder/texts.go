@@ -1,3 +1,5 @@
+//go:build go1.24
+
 package recorder
 
 // A traced program embeds its own source, and the recorder copies the lines that appear in call stacks into the trace.
