@@ -1,3 +1,5 @@
+//go:build go1.24
+
 package recorder
 
 // never is a minimum size that no event reaches.
@@ -58,7 +60,7 @@ func Call() (outer uint64) {
 	if words == nil || onlyTotals || load(&phase) == BenchmarkWindow {
 		return outer
 	}
-	g.message = add(&words[HeaderClock], 1)
+	g.beginMessage()
 	if add(&words[HeaderCalls], 1) == 1 {
 		openWindow(CallsWindow, "")
 		resume()
@@ -76,8 +78,13 @@ func Return(outer uint64) { goroutine().message = outer }
 // Iteration begins a message, and is called at the start of each iteration of a benchmark.
 func Iteration() {
 	if load(&phase) == BenchmarkWindow {
-		goroutine().message = add(&words[HeaderClock], 1)
+		goroutine().beginMessage()
 	}
+}
+
+func (g *local) beginMessage() {
+	g.message = add(&words[HeaderClock], 1)
+	g.messagesBegun++
 }
 
 // isBenchmark reports whether the recorder has started and name is that of a benchmark to record. It is false for the
