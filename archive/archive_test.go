@@ -42,7 +42,7 @@ func envelope(t testing.TB, n int) *message.Envelope {
 
 func ephemeral(t testing.TB, n int) *message.Envelope {
 	m := archivetest.Numbered(uint64(n), int64(n), 8).Message
-	m.Ephemeral = proto.Bool(true)
+	m.Ephemeral = new(true)
 	return received(t, counters.Set{}, message.Aliasing, m)
 }
 
@@ -288,7 +288,7 @@ func requireCounts(t *testing.T, counts counters.Set, want counters.Counts) {
 }
 
 func TestEphemeralIsNotHashed(t *testing.T) {
-	env := received(t, counters.New(), message.Aliasing, &pb.WakuMessage{ContentTopic: "t", Ephemeral: proto.Bool(true)})
+	env := received(t, counters.New(), message.Aliasing, &pb.WakuMessage{ContentTopic: "t", Ephemeral: new(true)})
 	a := newArchive(t, archive.NewMemory(), archive.Options{})
 	defer closeArchive(t, a)
 	mustStore(t, a, env)

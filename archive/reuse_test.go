@@ -20,7 +20,7 @@ import (
 func paddedMessage(size int) *pb.WakuMessage {
 	m := &pb.WakuMessage{
 		Payload: []byte("payload"), ContentTopic: "topic", Meta: []byte("meta"), RateLimitProof: []byte("proof"),
-		Version: proto.Uint32(1), Timestamp: proto.Int64(1), Ephemeral: proto.Bool(false),
+		Version: proto.Uint32(1), Timestamp: proto.Int64(1), Ephemeral: new(false),
 	}
 	m.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, 100, protowire.BytesType), make([]byte, size)))
 	return m

@@ -90,7 +90,7 @@ func generate(seed uint64, p Profile, n int, base time.Time, first int) messageS
 			Payload:      fillPayload(seed, number, slices.Grow(buffer[:0], size)[:size]),
 			ContentTopic: generatedContentTopic,
 			Version:      proto.Uint32(workloadVersion),
-			Timestamp:    proto.Int64(base.UnixNano() + int64(number)),
+			Timestamp:    new(base.UnixNano() + int64(number)),
 		}
 	}
 }

@@ -99,7 +99,7 @@ type hashInput struct {
 
 func (i hashInput) message() *pb.WakuMessage {
 	return &pb.WakuMessage{
-		Payload: []byte(i.Payload), ContentTopic: i.ContentTopic, Meta: []byte(i.Meta), Timestamp: proto.Int64(i.Timestamp),
+		Payload: []byte(i.Payload), ContentTopic: i.ContentTopic, Meta: []byte(i.Meta), Timestamp: new(i.Timestamp),
 	}
 }
 
@@ -195,7 +195,7 @@ func TestHashCoverage(t *testing.T) {
 	for _, a := range algorithms {
 		want := a.Sum("topic", fullMessage())
 		for name, change := range map[string]func(*pb.WakuMessage){
-			"ephemeral": func(m *pb.WakuMessage) { m.Ephemeral = proto.Bool(false) },
+			"ephemeral": func(m *pb.WakuMessage) { m.Ephemeral = new(false) },
 			"version":   func(m *pb.WakuMessage) { m.Version = nil },
 			"proof":     func(m *pb.WakuMessage) { m.RateLimitProof = []byte("forged") },
 			"unknown":   func(m *pb.WakuMessage) { m.ProtoReflect().SetUnknown(nil) },

@@ -64,7 +64,7 @@ func (v hashVector) message(t testing.TB) *pb.WakuMessage {
 	m := &pb.WakuMessage{
 		Payload:      unhex(t, v.PayloadHex),
 		ContentTopic: v.ContentTopic,
-		Timestamp:    proto.Int64(v.Timestamp),
+		Timestamp:    new(v.Timestamp),
 	}
 	if v.MetaHex != nil {
 		m.Meta = unhex(t, *v.MetaHex)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message/pb"
@@ -28,7 +27,7 @@ const (
 // aheadBy returns message i with a timestamp that is ahead of now.
 func aheadBy(i int, ahead time.Duration) *pb.WakuMessage {
 	m := numbered(i)
-	m.Timestamp = proto.Int64(time.Now().Add(ahead).UnixNano())
+	m.Timestamp = new(time.Now().Add(ahead).UnixNano())
 	return m
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
@@ -107,7 +106,7 @@ func numbered(i int) *pb.WakuMessage {
 	return &pb.WakuMessage{
 		Payload:      fmt.Appendf(nil, "message %d", i),
 		ContentTopic: "/test/1/node/proto",
-		Timestamp:    proto.Int64(int64(1000 + i)),
+		Timestamp:    new(int64(1000 + i)),
 	}
 }
 

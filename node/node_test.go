@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/sqlite"
@@ -101,7 +100,7 @@ func TestEphemeral(t *testing.T) {
 	nodeA, nodeB := run(t, a), run(t, b)
 	connect(t, nodeA, nodeB, shard0)
 	ephemeral := numbered(0)
-	ephemeral.Ephemeral = proto.Bool(true)
+	ephemeral.Ephemeral = new(true)
 	if _, err := nodeA.Relay().Publish(p2ptest.Deadline(t), shard0, ephemeral); err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
@@ -49,7 +48,7 @@ func BenchmarkRecover(b *testing.B) {
 	peer, stored := start("peer")
 	now := time.Now().UnixNano()
 	for i := range messages {
-		m := &pb.WakuMessage{Payload: fmt.Appendf(make([]byte, 0, size), "%0*d", size, i), ContentTopic: "/bench/1/recover/proto", Timestamp: proto.Int64(now + int64(i))}
+		m := &pb.WakuMessage{Payload: fmt.Appendf(make([]byte, 0, size), "%0*d", size, i), ContentTopic: "/bench/1/recover/proto", Timestamp: new(now + int64(i))}
 		if _, err := peer.Relay().Publish(b.Context(), topic, m); err != nil {
 			b.Fatal(err)
 		}

@@ -161,7 +161,7 @@ func publishFor(perSecond, size int, span time.Duration, sources ...*station) (a
 				time.Sleep(time.Until(due))
 				id, payload := lastMessageID.Add(1), make([]byte, size)
 				binary.BigEndian.PutUint64(payload, id)
-				if s.publish(&pb.WakuMessage{Payload: payload, ContentTopic: "/far/1/x/proto", Timestamp: proto.Int64(time.Now().UnixNano())}) == nil {
+				if s.publish(&pb.WakuMessage{Payload: payload, ContentTopic: "/far/1/x/proto", Timestamp: new(time.Now().UnixNano())}) == nil {
 					mu.Lock()
 					accepted = append(accepted, id)
 					mu.Unlock()

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message/pb"
@@ -18,7 +16,7 @@ func (s *station) burst(messages, size int) (ids []uint64) {
 	for range messages {
 		id, payload := lastMessageID.Add(1), make([]byte, size)
 		binary.BigEndian.PutUint64(payload, id)
-		s.must(s.publish(&pb.WakuMessage{Payload: payload, ContentTopic: "/far/1/x/proto", Timestamp: proto.Int64(time.Now().UnixNano())}))
+		s.must(s.publish(&pb.WakuMessage{Payload: payload, ContentTopic: "/far/1/x/proto", Timestamp: new(time.Now().UnixNano())}))
 		ids = append(ids, id)
 	}
 	return ids

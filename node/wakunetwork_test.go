@@ -203,7 +203,7 @@ func (n *mixedNetwork) exchange(when string) {
 			if j == 0 {
 				payload = append(payload, make([]byte, 60_000)...)
 			}
-			w := &pb.WakuMessage{Payload: payload, ContentTopic: "/test/1/mixed/proto", Timestamp: proto.Int64(time.Now().UnixNano())}
+			w := &pb.WakuMessage{Payload: payload, ContentTopic: "/test/1/mixed/proto", Timestamp: new(time.Now().UnixNano())}
 			if err := m.publish(p2ptest.Deadline(n.t), topic, w); err != nil {
 				n.t.Fatalf("%s: member %d: %v", when, i, err)
 			}

@@ -25,7 +25,7 @@ func TestBackoffOutlastsRestart(t *testing.T) {
 		crashed := start(t, o)
 		h := p2ptest.Host(t)
 		listenOn(t, h, crashed).write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{
-			{TopicID: proto.String(topicA)}, {TopicID: proto.String(joinedLater), Backoff: proto.Uint64(600)},
+			{TopicID: new(topicA)}, {TopicID: proto.String(joinedLater), Backoff: proto.Uint64(600)},
 		}}})
 		p2ptest.Poll(t, "the file", func() bool { _, err := os.Stat(o.BackoffFile); return err == nil })
 

@@ -220,7 +220,7 @@ func TestInjectCounts(t *testing.T) {
 
 // gossipMessage wraps data as gossipsub does for a received message.
 func gossipMessage(topic string, data []byte) *pubsub.Message {
-	return &pubsub.Message{Message: &pubsubpb.Message{Topic: proto.String(topic), Data: data}}
+	return &pubsub.Message{Message: &pubsubpb.Message{Topic: new(topic), Data: data}}
 }
 
 // Observers get the same events on every path. Only PathBaseline sets Observation.Message, and also Observation.Hash

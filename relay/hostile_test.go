@@ -13,7 +13,6 @@ import (
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"google.golang.org/protobuf/encoding/protodelim"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
@@ -46,7 +45,7 @@ func flood(t *testing.T, n *node, size int, valid bool) {
 			if !valid {
 				data[0] = 0xff
 			}
-			rpc.Publish = append(rpc.Publish, &pubsubpb.Message{Topic: proto.String(topicA), Data: data})
+			rpc.Publish = append(rpc.Publish, &pubsubpb.Message{Topic: new(topicA), Data: data})
 		}
 		return rpc
 	})
@@ -54,7 +53,7 @@ func flood(t *testing.T, n *node, size int, valid bool) {
 
 // floodCopies sends one valid message again and again.
 func floodCopies(t *testing.T, n *node) {
-	m := &pubsubpb.Message{Topic: proto.String(topicA), Data: encode(t, sample(0, 1000))}
+	m := &pubsubpb.Message{Topic: new(topicA), Data: encode(t, sample(0, 1000))}
 	keepSending(t, n, func(int) *pubsubpb.RPC { return &pubsubpb.RPC{Publish: slices.Repeat([]*pubsubpb.Message{m}, 500)} })
 }
 
@@ -65,7 +64,7 @@ func floodControl(t *testing.T, n *node) {
 		for j := range 500 {
 			id := fmt.Sprintf("%050d", 500*i+j)
 			have.MessageIDs = append(have.MessageIDs, id)
-			rpc.Subscriptions = append(rpc.Subscriptions, &pubsubpb.RPC_SubOpts{Topicid: &id, Subscribe: proto.Bool(true)})
+			rpc.Subscriptions = append(rpc.Subscriptions, &pubsubpb.RPC_SubOpts{Topicid: &id, Subscribe: new(true)})
 		}
 		rpc.Control.Ihave = append(rpc.Control.Ihave, have)
 		return rpc

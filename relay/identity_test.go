@@ -255,7 +255,7 @@ func testOneHash(t *testing.T, path Path, hash message.Algorithm) {
 	p2ptest.Connect(t, a.host, b.host)
 	a.waitMesh(topicA, 1)
 	full := sample(1, 10_000)
-	full.Meta, full.RateLimitProof, full.Ephemeral, full.Version = []byte{}, []byte("proof"), proto.Bool(false), proto.Uint32(0)
+	full.Meta, full.RateLimitProof, full.Ephemeral, full.Version = []byte{}, []byte("proof"), new(false), proto.Uint32(0)
 	full.ProtoReflect().SetUnknown([]byte{0xaa, 6, 1, 0})
 	minimal := &pb.WakuMessage{ContentTopic: contentTopic, Timestamp: proto.Int64(1)}
 	for i, m := range []*pb.WakuMessage{full, minimal, sample(2, 150_000)} {

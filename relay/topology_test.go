@@ -91,7 +91,7 @@ func TestCatchUp(t *testing.T) {
 	l := listen(t, n)
 	source.send(topicA, later)
 	n.deliveries.wait(t, "deliveries", 2)
-	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: proto.String(topicA)}}}})
+	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: new(topicA)}}}})
 	if ids := l.awaitHave(GossipID(topicA, later)); len(ids) != 1 {
 		t.Errorf("the peer hears of %d messages, want 1", len(ids))
 	}

@@ -295,7 +295,7 @@ func (l *listener) joinMesh(n *node) *listener {
 }
 
 func (l *listener) sendLabelled(data []byte, label uint64) {
-	l.write(&pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: proto.String(topicA), Data: data, Seqno: binary.BigEndian.AppendUint64(nil, label)}}})
+	l.write(&pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: new(topicA), Data: data, Seqno: binary.BigEndian.AppendUint64(nil, label)}}})
 }
 
 func (l *listener) control(c *pubsubpb.ControlMessage) { l.write(&pubsubpb.RPC{Control: c}) }
@@ -359,7 +359,7 @@ func TestTreesOnTheWire(t *testing.T) {
 
 		// Both peers announce a message, and the first does not answer the request for it.
 		for _, l := range []*listener{parent, other} {
-			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(topicA), MessageIDs: id(3)}}})
+			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: new(topicA), MessageIDs: id(3)}}})
 			time.Sleep(trees.MaxRepairDelay / 5)
 		}
 		if len(parent.rpcs) != 1 || len(other.rpcs) != 0 {

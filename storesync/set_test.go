@@ -397,7 +397,7 @@ func TestAdd(t *testing.T) {
 			t.Fatalf("counted %+v", got)
 		}
 	}
-	if err := s.Add(t.Context(), wrap(&pb.WakuMessage{ContentTopic: "t", Ephemeral: proto.Bool(true)})); err != nil {
+	if err := s.Add(t.Context(), wrap(&pb.WakuMessage{ContentTopic: "t", Ephemeral: new(true)})); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Add(t.Context(), wrap(&pb.WakuMessage{})); err == nil {

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/archive"
@@ -190,7 +189,7 @@ func exerciseRetentionDuringInserts(t *testing.T, b archive.Backend) {
 }
 
 func messageAt(timestamp int64) *pb.WakuMessage {
-	return &pb.WakuMessage{Payload: make([]byte, 5000), ContentTopic: "/archivetest/1/stored/proto", Timestamp: proto.Int64(timestamp)}
+	return &pb.WakuMessage{Payload: make([]byte, 5000), ContentTopic: "/archivetest/1/stored/proto", Timestamp: new(timestamp)}
 }
 
 // mustStore stores messageAt(timestamp) as a node does: it passes the message to a.Store in an envelope.

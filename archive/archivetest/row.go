@@ -26,7 +26,7 @@ func Numbered(n uint64, timestamp int64, size int) archive.Row {
 	payload := make([]byte, max(size, 8))
 	binary.BigEndian.PutUint64(payload, n)
 	return NewRow(Topic, &pb.WakuMessage{
-		Payload: payload, ContentTopic: "/archivetest/1/numbered/proto", Timestamp: proto.Int64(timestamp),
+		Payload: payload, ContentTopic: "/archivetest/1/numbered/proto", Timestamp: new(timestamp),
 	})
 }
 

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
 	"github.com/msgpath/msgpath/archive/sqlite/internal/segments"
@@ -78,7 +76,7 @@ func TestCancelledInsertKeepsTheLock(t *testing.T) {
 	first, second := fifoSegment(t, folder, "00000002"), fifoSegment(t, folder, "00000003")
 	var rows []archive.Row
 	for i := range 2 { // empty payloads, since WriteAt fails on a pipe
-		m := &pb.WakuMessage{ContentTopic: "/test/1/empty/proto", Timestamp: proto.Int64(int64(i + 1))}
+		m := &pb.WakuMessage{ContentTopic: "/test/1/empty/proto", Timestamp: new(int64(i + 1))}
 		rows = append(rows, archivetest.NewRow(archivetest.Topic, m))
 	}
 	ctx, cancel := context.WithCancel(t.Context())

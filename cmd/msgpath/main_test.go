@@ -86,8 +86,8 @@ func record(ts *testscript.TestScript, neg bool, args []string) {
 		m := &pb.WakuMessage{
 			Payload:      bytes.Repeat([]byte("x"), i+1),
 			ContentTopic: "/test/1/msgpath/proto",
-			Timestamp:    proto.Int64(int64(i)),
-			Ephemeral:    proto.Bool(i == n),
+			Timestamp:    new(int64(i)),
+			Ephemeral:    new(i == n),
 		}
 		wire, err := proto.Marshal(m)
 		ts.Check(err)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/rogpeppe/go-internal/testscript"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message"
@@ -120,8 +119,8 @@ func send(ctx context.Context, source *node.Node, topic string, i int, ephemeral
 	_, err := source.Relay().Publish(ctx, topic, &pb.WakuMessage{
 		Payload:      fmt.Appendf(nil, "message %d", i),
 		ContentTopic: "/test/1/relaynode/proto",
-		Timestamp:    proto.Int64(time.Now().UnixNano()), // else no archive would take it
-		Ephemeral:    proto.Bool(ephemeral),
+		Timestamp:    new(time.Now().UnixNano()), // else no archive would take it
+		Ephemeral:    new(ephemeral),
 	})
 	return err
 }

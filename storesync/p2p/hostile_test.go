@@ -19,7 +19,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
@@ -182,7 +181,7 @@ func TestHostileInitiator(t *testing.T) {
 		"a message out of the range": {func(w *wire) {
 			greet(t, w)
 			m := numbered(0)
-			m.Timestamp = proto.Int64(time.Now().Add(time.Hour).UnixNano())
+			m.Timestamp = new(time.Now().Add(time.Hour).UnixNano())
 			id := hashOf(m)
 			_ = w.write(kindOffer, id[:])
 			_, _ = w.expect(kindWant, 1<<16)

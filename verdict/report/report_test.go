@@ -158,8 +158,8 @@ func appendAttack(v reflect.Value) {
 		}
 	case reflect.Struct:
 		if v.Type() != reflect.TypeFor[time.Time]() {
-			for i := range v.NumField() {
-				appendAttack(v.Field(i))
+			for _, field := range v.Fields() {
+				appendAttack(field)
 			}
 		}
 	}

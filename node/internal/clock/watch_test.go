@@ -92,7 +92,7 @@ func (w *testWatch) observeLate(t *testing.T, seconds int) {
 }
 
 func TestWatch(t *testing.T) {
-	ephemeral := func(m *pb.WakuMessage) *pb.WakuMessage { m.Ephemeral = proto.Bool(true); return m }
+	ephemeral := func(m *pb.WakuMessage) *pb.WakuMessage { m.Ephemeral = new(true); return m }
 	for name, c := range map[string]struct {
 		then  func(*testing.T, *testWatch)
 		ready bool
@@ -134,7 +134,7 @@ func TestWatchAsksOnlyIfAllIsRefused(t *testing.T) {
 		"own":          func(t *testing.T, w *testWatch) { w.observe(t, aheadBy(-time.Minute), "") },
 		"no timestamp": func(t *testing.T, w *testWatch) { w.observe(t, &pb.WakuMessage{ContentTopic: "/a"}, "peer") },
 		"ephemeral": func(t *testing.T, w *testWatch) {
-			w.observe(t, &pb.WakuMessage{ContentTopic: "/a", Timestamp: proto.Int64(1), Ephemeral: proto.Bool(true)}, "peer")
+			w.observe(t, &pb.WakuMessage{ContentTopic: "/a", Timestamp: proto.Int64(1), Ephemeral: new(true)}, "peer")
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

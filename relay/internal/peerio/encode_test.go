@@ -48,7 +48,7 @@ func entriesOf(rpc *pubsubpb.RPC) (all []string) {
 
 // drawRPC draws an RPC in which each entry fits into limit bytes, except for ids that begin with "overlong".
 func drawRPC(t *rapid.T, limit int) *pubsubpb.RPC {
-	topic := proto.String(strings.Repeat("t", rapid.IntRange(1, limit-32-2*ControlOverhead).Draw(t, "topic")))
+	topic := new(strings.Repeat("t", rapid.IntRange(1, limit-32-2*ControlOverhead).Draw(t, "topic")))
 	upTo := func(n int) int { return rapid.IntRange(0, n).Draw(t, "number") }
 	ids := func() (ids []string) {
 		for i := range upTo(40) {

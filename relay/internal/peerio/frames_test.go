@@ -40,7 +40,7 @@ func readRPCs(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, 
 func mixedRPC(t testing.TB) []byte {
 	name := topic
 	rpc, err := proto.Marshal(&pubsubpb.RPC{
-		Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &name, Subscribe: proto.Bool(true)}},
+		Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &name, Subscribe: new(true)}},
 		Publish:       []*pubsubpb.Message{{Topic: &name, Data: make([]byte, 300)}, {}, {Topic: &name, Data: []byte("x")}},
 		Control:       &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &name}}},
 	})

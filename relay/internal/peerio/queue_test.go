@@ -40,7 +40,7 @@ func newTestQueue() *testQueue {
 		Logger: slog.New(slog.DiscardHandler),
 		Count:  func(_ peer.ID, _ *pb.Message, s Step) { q.steps[s].Add(1) },
 		Greeting: func(peer.ID, GreetingParams) *pb.RPC {
-			return &pb.RPC{Subscriptions: []*pb.RPC_SubOpts{{Topicid: proto.String("greeting")}}}
+			return &pb.RPC{Subscriptions: []*pb.RPC_SubOpts{{Topicid: new("greeting")}}}
 		},
 	}, "peer")
 	return q
@@ -63,7 +63,7 @@ func (q *testQueue) send(from, to, size int) {
 }
 
 func newMessage(i, size int) *pb.Message {
-	m := &pb.Message{Topic: proto.String(topic), Data: make([]byte, size)}
+	m := &pb.Message{Topic: new(topic), Data: make([]byte, size)}
 	binary.BigEndian.PutUint64(m.Data, uint64(i))
 	return m
 }
@@ -75,7 +75,7 @@ func ihave() *pb.RPC {
 }
 
 func graft() *pb.RPC {
-	return &pb.RPC{Control: &pb.ControlMessage{Graft: []*pb.ControlGraft{{TopicID: proto.String(topic)}}}}
+	return &pb.RPC{Control: &pb.ControlMessage{Graft: []*pb.ControlGraft{{TopicID: new(topic)}}}}
 }
 
 // reader is the peer's end of a pipe.
