@@ -25,7 +25,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: '1.27' # go.mod would select 1.27.0, which has known advisories
+          check-latest: true
       - run: make bench-msgpath
       - run: make test
         if: ${{ !cancelled() }}
