@@ -22,11 +22,10 @@ var (
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
-// TestGatingPage skips the sections that need a C compiler, which recipe_test.go covers, and the section
-// that needs a checkout, which the tests of package audit cover.
+// TestGatingPage skips the sections that need a C compiler, which recipe_test.go covers.
 func TestGatingPage(t *testing.T) {
 	page := readPage(t, "docs/gating.md")
-	for _, heading := range []string{otherLanguagesHeading, copiesRecipeHeading, "### The audit of the counters"} {
+	for _, heading := range []string{otherLanguagesHeading, copiesRecipeHeading} {
 		page = strings.Replace(page, section(t, "docs/gating.md", heading), "", 1)
 	}
 	newPageRunner(t).follow(page)

@@ -20,7 +20,7 @@
 //   - samples.go and heap.go: sampled allocations and times, and the live heap
 //
 // Each threshold stands beside its predicate, with its reason. Each predicate has one table test,
-// with a case on either side of each threshold. docs/gating.md and docs/check.md state the
+// with a case on either side of each threshold. docs/reference.md and docs/check.md state the
 // tolerances, so change those documents together with the code.
 //
 // Before adding a special case for some kind of noise, consider the rules in repeats.go. They measure noise by

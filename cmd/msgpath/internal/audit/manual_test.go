@@ -12,7 +12,7 @@ import (
 // manualBlock returns the code block in the given language from the manual's section on the audit.
 func manualBlock(t *testing.T, language string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(root, "docs/gating.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/benchmark.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
