@@ -89,17 +89,22 @@ var module, root = func() (string, string) {
 	return strings.TrimSuffix(reflect.TypeFor[Work]().PkgPath(), ownDir), strings.TrimSuffix(path.Dir(file), ownDir)
 }()
 
+// LineOf returns the line of f. isOwn is false if f is not in msgpath's source.
+func LineOf(f runtime.Frame) (line Line, isOwn bool) {
+	file, isUnderRoot := strings.CutPrefix(f.File, root)
+	return Line{file, f.Line}, isUnderRoot && strings.HasPrefix(f.Function, module)
+}
+
 // lines returns s as described for Work.Stack. It leaves out the frames of this package.
 func (s stack) lines() (lines []Line) {
 	frames := runtime.CallersFrames(s[:])
 	for more := true; more; {
 		var f runtime.Frame
 		f, more = frames.Next()
-		file, isUnderRoot := strings.CutPrefix(f.File, root)
-		isOwn := isUnderRoot && strings.HasPrefix(f.Function, module)
+		line, isOwn := LineOf(f)
 		switch {
-		case isOwn && path.Dir(file) != ownDir:
-			lines = append(lines, Line{file, f.Line})
+		case isOwn && path.Dir(line.File) != ownDir:
+			lines = append(lines, line)
 		case !isOwn && len(lines) > 0 && lines[len(lines)-1] != Line{}:
 			lines = append(lines, Line{})
 		}

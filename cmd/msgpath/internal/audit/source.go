@@ -85,7 +85,7 @@ func load(ctx context.Context, dir, routes string) (*source, error) {
 }
 
 // harness matches the imports with which the routes simulate a network and report their results.
-var harness = anyOf(module + `(verdict|bench/.*|internal/(judge|process|testutil)/.*)`)
+var harness = anyOf(module + `(verdict|bench/.*|internal/(judge|process|testutil)/.*|internal/base/probe)`)
 
 // nodePackages returns the import paths of the checkout's packages that the routes depend on, other than through their
 // harness. It adds env to the environment of the go command.

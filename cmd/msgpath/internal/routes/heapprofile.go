@@ -3,7 +3,6 @@
 package routes
 
 import (
-	"fmt"
 	"maps"
 	"path"
 	"reflect"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench/counted"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/base/probe"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -28,28 +28,13 @@ const (
 	ownDir = "cmd/msgpath/internal/routes"
 )
 
-// In a call stack, the names of msgpath's functions start with module, and those of its files with root.
-var module, root = func() (string, string) {
-	_, file, _, _ := runtime.Caller(0)
-	return strings.TrimSuffix(reflect.TypeFor[network]().PkgPath(), ownDir), strings.TrimSuffix(path.Dir(file), ownDir)
-}()
-
 // archiveCheck is the function with which a route reads an archive back. That is the route's check, and no node's work.
 var archiveCheck = runtime.FuncForPC(reflect.ValueOf((*network).storedRows).Pointer()).Name()
-
-// allocators are the packages that allocate only what their caller asks for. What any other library allocates depends
-// on its pools, or on the version of Go.
-var allocators = []string{"runtime.", "internal/", "bytes.", "strings.", "slices.", "io.", "bufio.", "google.golang.org/protobuf/"}
-
-type sourceLine struct {
-	file string // relative to root
-	line int
-}
 
 // simulateAndProfile is like simulate with large payloads. It also returns how many payloads each source line has
 // allocated outside the functions that count their work. It subtracts what the line allocates on the same route with
 // small payloads, such as a buffer for each connection.
-func simulateAndProfile(t *testing.T, run func(*network)) (counts map[string]counters.Set, uncounted map[sourceLine]int64) {
+func simulateAndProfile(t *testing.T, run func(*network)) (counts map[string]counters.Set, uncounted map[probe.Line]int64) {
 	defer steadyRuntime()()
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = profileRate
@@ -95,8 +80,8 @@ func heapProfile() []runtime.MemProfileRecord {
 }
 
 // payloadsIn returns, for each source line, how many large payloads would fit into its uncounted allocations.
-func payloadsIn(profile []runtime.MemProfileRecord, excluded []string) map[sourceLine]int64 {
-	payloads := make(map[sourceLine]int64)
+func payloadsIn(profile []runtime.MemProfileRecord, excluded []string) map[probe.Line]int64 {
+	payloads := make(map[probe.Line]int64)
 	for _, r := range profile { // all objects of a record have one size
 		if r.AllocObjects > 0 && r.AllocBytes/r.AllocObjects >= largePayload {
 			if at, ok := uncountedLine(r.Stack(), excluded); ok {
@@ -107,25 +92,24 @@ func payloadsIn(profile []runtime.MemProfileRecord, excluded []string) map[sourc
 	return payloads
 }
 
-// uncountedLine returns the line of msgpath that has asked for an allocation. ok is false if a library or the route
-// itself has asked, or if stack has one of the functions in excluded.
-func uncountedLine(stack []uintptr, excluded []string) (at sourceLine, ok bool) {
+// uncountedLine returns the innermost handwritten line of msgpath in the stack of an allocation, so a library's
+// allocation belongs to the line that has called the library. ok is false if the stack's 32 frames have no such line,
+// if the line is the route's own, or if one of the functions in excluded is among them.
+func uncountedLine(stack []uintptr, excluded []string) (at probe.Line, ok bool) {
 	frames := runtime.CallersFrames(stack)
 	for more := true; more; {
 		var f runtime.Frame
 		f, more = frames.Next()
-		isIn := func(prefix string) bool { return strings.HasPrefix(f.Function, prefix) }
-		file, isUnderRoot := strings.CutPrefix(f.File, root)
+		line, isOwn := probe.LineOf(f)
 		switch {
 		case slices.Contains(excluded, f.Function):
 			return at, false
 		case ok: // look further only for an excluded function
-		case path.Dir(file) == ownDir:
+		case !isOwn, strings.HasSuffix(line.File, ".pb.go"):
+		case path.Dir(line.File) == ownDir:
 			return at, false
-		case isIn(module) && isUnderRoot:
-			at, ok = sourceLine{file, f.Line}, true
-		case !slices.ContainsFunc(allocators, isIn):
-			return at, false
+		default:
+			at, ok = line, true
 		}
 	}
 	return at, ok
@@ -133,12 +117,12 @@ func uncountedLine(stack []uintptr, excluded []string) (at sourceLine, ok bool) 
 
 // addUncountedCopies adds payloads to r as copies of the node verdict.UncountedNode, with a source file as the call site.
 // The number per message is rounded down, which drops a buffer that grows once and serves many messages.
-func addUncountedCopies(r *verdict.Record, run *verdict.Run, payloads map[sourceLine]int64) {
+func addUncountedCopies(r *verdict.Record, run *verdict.Run, payloads map[probe.Line]int64) {
 	byFile, lines := make(map[string]int64), make(map[string][]string)
 	for at, n := range payloads {
 		if n > 0 {
-			byFile[at.file] += n
-			lines[at.file] = append(lines[at.file], fmt.Sprintf("%s:%d", at.file, at.line))
+			byFile[at.File] += n
+			lines[at.File] = append(lines[at.File], at.String())
 		}
 	}
 	run.Nodes = append(run.Nodes, verdict.Node{Name: verdict.UncountedNode, Delivered: numMessages})
