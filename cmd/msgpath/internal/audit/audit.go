@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/internal/gotree"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 	"github.com/msgpath/msgpath/internal/base/probe"
 	"github.com/msgpath/msgpath/internal/process/command"
 )
@@ -19,7 +21,7 @@ const (
 )
 
 // Remedy says what to do about a Finding.
-const Remedy = "Remove that work, count its bytes, or declare it at its line: " + directive + " reason"
+const Remedy = "Remove that work, count its bytes, or declare it at its line: " + uncounted.PassDirective + " reason"
 
 // A Report is the result of an audit.
 type Report struct {
@@ -27,11 +29,24 @@ type Report struct {
 	Findings []Finding // sorted by their first line
 }
 
-// Run audits the checkout in dir. Go's build cache and test cache decide what is compiled and run again.
-func Run(ctx context.Context, dir string) (Report, error) { return run(ctx, dir, routesPackage) }
+// Names reports whether a finding names the given line of file.
+func (r Report) Names(file string, line int) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool {
+		return slices.Contains(slices.Concat(f.Calls...), probe.Line{File: file, Number: line})
+	})
+}
 
-func run(ctx context.Context, dir, routesPath string) (Report, error) {
-	s, err := load(ctx, dir, routesPath)
+// Run audits the checkout in dir. Go's build cache and test cache decide what is compiled and run again.
+func Run(ctx context.Context, dir string) (Report, error) {
+	node, err := NodePackages(ctx, dir)
+	if err != nil {
+		return Report{}, err
+	}
+	return run(ctx, dir, routesPackage, node)
+}
+
+func run(ctx context.Context, dir, routesPath string, node []string) (Report, error) {
+	s, err := load(ctx, dir, routesPath, node)
 	if err != nil {
 		return Report{}, err
 	}

@@ -53,7 +53,12 @@ func expectFindings(t *testing.T, findings []Finding, dir string, files ...strin
 
 func TestCases(t *testing.T) {
 	const testdata = "cmd/msgpath/internal/audit/testdata/"
-	report, err := run(t.Context(), root, module+testdata+"routes")
+	const routes = module + testdata + "routes"
+	node, err := importedPackages(t.Context(), root, nil, routes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := run(t.Context(), root, routes, node)
 	if err != nil {
 		t.Fatal(err)
 	}

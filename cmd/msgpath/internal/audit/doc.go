@@ -34,8 +34,8 @@
 // route also reaches through a counting function. On a counter, it says that the counted pass is made elsewhere, so
 // that the counter covers no other.
 //
-// The comment //msgpath:uncounted of msgpath vet declares no pass. Most of those say that some bytes are no payload,
-// which the audit can check.
+// A declaration also excuses its line in msgpath vet. The comment //msgpath:uncounted of msgpath vet declares no pass.
+// Most of those say that some bytes are no payload, which the audit can check.
 //
 // # Limits
 //

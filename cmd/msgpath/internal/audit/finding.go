@@ -17,9 +17,8 @@ type Finding struct {
 
 	// Passes and Counted are per message, for all nodes of the route together.
 	Passes, Counted float64
-	Function        string     // the function that counts too little, if there is one
-	Declaration     probe.Line // the declared line that leads to the passes of several lines, if there is one
-	IsLostCounter   bool       // Calls are those of a counter that has got the Set of no node
+
+	account accountKey // what should have covered the passes
 }
 
 // A Call is a line, followed by lines of its callers.
@@ -27,16 +26,12 @@ type Call []probe.Line
 
 func newFinding(route probe.Route, key accountKey, a *account) Finding {
 	onePass := float64(route.Messages * route.PayloadGrowth)
-	f := Finding{Calls: mainCalls(a), Route: route.Name, Passes: float64(a.bytes) / onePass}
-	switch key.kind {
-	case ofFunction:
-		f.Function = key.function.name
-		f.Counted = float64(a.coveredBytes) / onePass
-	case ofDeclaration:
-		f.Declaration = key.line
-	case ofLine, ofLostCounter:
+	f := Finding{
+		Calls: mainCalls(a), Route: route.Name, account: key,
+		Passes: float64(a.bytes) / onePass, Counted: float64(a.coveredBytes) / onePass,
+	}
+	if key.kind == ofLine || key.kind == ofLostCounter {
 		f.Calls = f.Calls[:1] // all begin with the same line
-		f.IsLostCounter = key.kind == ofLostCounter
 	}
 	return f
 }
@@ -60,7 +55,7 @@ func compareLines(a, b probe.Line) int {
 // String returns the finding as one line.
 func (f Finding) String() string {
 	where := join(f.Calls, " and ")
-	if f.IsLostCounter {
+	if f.account.kind == ofLostCounter {
 		return fmt.Sprintf("%s: on the route %s, this counter gets a counters.Set of no node; pass the node's Set", where, f.Route)
 	}
 	passes := formatPasses(f.Passes) + " passes"
@@ -68,11 +63,11 @@ func (f Finding) String() string {
 		passes = "1 pass"
 	}
 	cause := "with no counter"
-	switch {
-	case f.Function != "":
-		cause = fmt.Sprintf("but %s counts %s", f.Function, formatPasses(f.Counted))
-	case f.Declaration.File != "":
-		cause = fmt.Sprintf("but the declaration at %s covers only one line", f.Declaration)
+	switch f.account.kind {
+	case ofFunction:
+		cause = fmt.Sprintf("but %s counts %s", f.account.function.name, formatPasses(f.Counted))
+	case ofDeclaration:
+		cause = fmt.Sprintf("but the declaration at %s covers only one line", f.account.line)
 	}
 	return fmt.Sprintf("%s: %s over each payload on the route %s, %s", where, passes, f.Route, cause)
 }

@@ -38,9 +38,9 @@ type accountKey struct {
 type accountKind int
 
 const (
-	ofFunction    accountKind = iota // the passes in and below a function that counts
+	ofLine        accountKind = iota // the passes of a line, where nothing counts or declares them
+	ofFunction                       // the passes in and below a function that counts
 	ofDeclaration                    // the passes at and below a declared line
-	ofLine                           // the passes of a line, where nothing counts or declares them
 	ofLostCounter                    // the bytes of a counter that has got the Set of no node
 )
 
@@ -124,7 +124,7 @@ func (s *source) addCounts(l ledger, counts []probe.Work) {
 		// The counter belongs to the nearest function that does more than count, or else to its own.
 		owner := max(0, s.nearest(w.Stack, func(f *function) bool { return !f.onlyCounts }))
 		if w.Kind == probe.Counted && s.declaration(w.Stack[:owner+1]) < 0 {
-			l.open(accountKey{function: s.functions[w.Stack[owner]]}).coveredBytes += w.Bytes
+			l.open(accountKey{kind: ofFunction, function: s.functions[w.Stack[owner]]}).coveredBytes += w.Bytes
 		}
 	}
 }
@@ -135,14 +135,14 @@ func (s *source) addPasses(l ledger, passes []probe.Work) {
 	isCounted := make(map[probe.Line]bool)
 	for _, w := range passes {
 		line := w.Stack[0]
-		owner := s.nearest(w.Stack, func(f *function) bool { return l[accountKey{function: f}] != nil })
+		owner := s.nearest(w.Stack, func(f *function) bool { return l[accountKey{kind: ofFunction, function: f}] != nil })
 		declaration := s.declaration(w.Stack)
 		switch {
 		case declaration >= 0 && (owner < 0 || declaration <= owner):
 			declared = append(declared, charge{slices.Compact(Call{line, w.Stack[declaration]}), w.Bytes})
 		case owner >= 0:
 			isCounted[line] = true
-			l.charge(accountKey{function: s.functions[w.Stack[owner]]}, slices.Compact(Call{line, w.Stack[owner]}), w.Bytes)
+			l.charge(accountKey{kind: ofFunction, function: s.functions[w.Stack[owner]]}, slices.Compact(Call{line, w.Stack[owner]}), w.Bytes)
 		default:
 			l.charge(accountKey{kind: ofLine, line: line}, innermostCalls(w.Stack), w.Bytes)
 		}

@@ -78,7 +78,7 @@ func (r rewriter) visitSelector(x *ast.SelectorExpr, parent ast.Node) {
 	isCalled := call != nil && ast.Unparen(call.Fun) == x
 	isGeneric := f.Signature().TypeParams().Len() > 0 // a probe would hide the types from which Go infers its instance
 	takesBytes := slices.ContainsFunc(slices.Collect(f.Signature().Params().Variables()), func(v *types.Var) bool {
-		return isBytes(v.Type())
+		return uncounted.IsBytes(v.Type())
 	})
 	if isLibrary(f) && !isCalled && !isGeneric && takesBytes && !readsNoPayload.MatchString(shortName(f)) {
 		// sum := crc32.ChecksumIEEE  =>  sum := probe.Func(crc32.ChecksumIEEE)
@@ -220,18 +220,20 @@ func acceptsAnyType(t types.Type) bool {
 
 // mayHoldPayload reports whether probe.Input can find a payload in a value of type t.
 func mayHoldPayload(t types.Type) bool {
-	if isBytesOrMessage(t) || isStringType(t) || isTypeParameter(t) || acceptsAnyType(t) {
+	if isBytesOrMessage(t) || uncounted.IsString(t) || isTypeParameter(t) || acceptsAnyType(t) {
 		return true
 	}
 	if slice, isSlice := t.Underlying().(*types.Slice); isSlice {
 		element := slice.Elem()
-		return isBytesOrMessage(element) || isStringType(element) || isTypeParameter(element) || acceptsAnyType(element)
+		return isBytesOrMessage(element) || uncounted.IsString(element) || isTypeParameter(element) || acceptsAnyType(element)
 	}
 	protoReflect, _, _ := types.LookupFieldOrMethod(t, false, nil, "ProtoReflect")
 	return types.IsInterface(t) && protoReflect != nil
 }
 
-func isBytesOrMessage(t types.Type) bool { return isBytes(t) || types.Implements(t, messageType) }
+func isBytesOrMessage(t types.Type) bool {
+	return uncounted.IsBytes(t) || types.Implements(t, messageType)
+}
 
 func returnsBytesAndError(result types.Type) bool {
 	tuple, isTuple := result.(*types.Tuple)
@@ -239,7 +241,7 @@ func returnsBytesAndError(result types.Type) bool {
 		return false
 	}
 	first := tuple.At(0).Type()
-	return (isBytes(first) || isStringType(first)) && types.Identical(tuple.At(1).Type(), errorType)
+	return (uncounted.IsBytes(first) || uncounted.IsString(first)) && types.Identical(tuple.At(1).Type(), errorType)
 }
 
 var (

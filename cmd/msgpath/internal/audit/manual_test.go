@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 )
 
 // manualBlock returns the code block in the given language from the manual's section on the audit.
@@ -31,7 +33,7 @@ func TestManualListsTheDeclarations(t *testing.T) {
 	if err != nil || !strings.Contains(string(output), "\nrelay/") {
 		t.Fatalf("the command lists no declaration of the relay: %v\n%s", err, output)
 	}
-	declaration := regexp.MustCompile(`^[\w/.]+:\d+:.*` + directive + ` \w`)
+	declaration := regexp.MustCompile(`^[\w/.]+:\d+:.*` + uncounted.PassDirective + ` \w`)
 	for line := range strings.Lines(string(output)) {
 		if !declaration.MatchString(line) || strings.HasPrefix(line, "cmd/msgpath/") {
 			t.Errorf("want only the node's declarations, each with a reason: %s", line)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 )
 
 const (
@@ -80,8 +81,10 @@ func (r rewriter) visitOperator(x *ast.BinaryExpr, parent ast.Node) {
 func (r rewriter) visitCall(call *ast.CallExpr, parent ast.Node) {
 	if r.info.Types[call.Fun].IsType() {
 		// string(b)  =>  string(probe.Bytes(b))
+		// A parent that uses the conversion in place has a probe of its own, if it makes a pass.
 		from := call.Args[0]
-		if r.holdsBytes(from) && r.isString(call) != r.isString(from) && r.mayCopyInto(call) && !usesInPlace(parent) {
+		changesKind := r.holdsBytes(from) && r.isString(call) != r.isString(from)
+		if changesKind && r.mayCopyInto(call) && !uncounted.UsesInPlace(parent) {
 			r.wrap(from, "Bytes")
 		}
 		return
@@ -98,16 +101,6 @@ func (r rewriter) visitCall(call *ast.CallExpr, parent ast.Node) {
 func (r rewriter) mayCopyInto(conversion *ast.CallExpr) bool {
 	_, isSlice := r.info.TypeOf(conversion).Underlying().(*types.Slice)
 	return isSlice || r.holdsBytes(conversion)
-}
-
-// usesInPlace reports whether parent reads a converted string without a copy. If parent makes a pass, that has a probe
-// of its own.
-func usesInPlace(parent ast.Node) bool {
-	switch parent.(type) {
-	case *ast.BinaryExpr, *ast.IndexExpr, *ast.RangeStmt, *ast.SwitchStmt, *ast.CaseClause:
-		return true
-	}
-	return false
 }
 
 func (r rewriter) visitBuiltin(call *ast.CallExpr, name string, parent ast.Node) {
@@ -149,21 +142,12 @@ func (r rewriter) holdsBytes(x ast.Expr) bool {
 		return false
 	}
 	slice, isSlice := t.Underlying().(*types.Slice)
-	return isBytes(t) || isStringType(t) || isTypeParameter(t) || isSlice && isTypeParameter(slice.Elem())
+	return uncounted.IsBytes(t) || uncounted.IsString(t) || isTypeParameter(t) || isSlice && isTypeParameter(slice.Elem())
 }
 
 func (r rewriter) isString(x ast.Expr) bool {
 	t := r.variableType(x)
-	return t != nil && isStringType(t)
-}
-
-func isStringType(t types.Type) bool {
-	return types.Identical(t.Underlying(), types.Typ[types.String])
-}
-
-func isBytes(t types.Type) bool {
-	slice, isSlice := t.Underlying().(*types.Slice)
-	return isSlice && types.Identical(slice.Elem().Underlying(), types.Typ[types.Byte])
+	return t != nil && uncounted.IsString(t)
 }
 
 func isTypeParameter(t types.Type) bool {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/tools/go/packages"
 
@@ -17,11 +16,7 @@ import (
 	"github.com/msgpath/msgpath/cmd/internal/trace/edit"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 	"github.com/msgpath/msgpath/internal/base/probe"
-	"github.com/msgpath/msgpath/internal/process/command"
 )
-
-// directive, followed by a reason, declares the passes of a line.
-const directive = "//msgpath:pass"
 
 // A source is what the audit knows of a checkout.
 type source struct {
@@ -39,13 +34,9 @@ type function struct {
 	onlyCounts bool // its counters are for the work of its callers
 }
 
-// load reads the package with the import path routes, and the packages of the node.
-func load(ctx context.Context, dir, routes string) (*source, error) {
+// load reads the packages with the import paths routes and node.
+func load(ctx context.Context, dir, routes string, node []string) (*source, error) {
 	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, err
-	}
-	node, err := nodePackages(ctx, dir, routes, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +44,7 @@ func load(ctx context.Context, dir, routes string) (*source, error) {
 		Context: ctx, Dir: dir, BuildFlags: []string{countersFlag},
 		Mode: packages.LoadSyntax | packages.NeedModule,
 	}
-	pkgs, err := packages.Load(config, append(node, routes)...)
+	pkgs, err := packages.Load(config, append(slices.Clip(node), routes)...)
 	if err != nil {
 		return nil, err
 	}
@@ -82,24 +73,6 @@ func load(ctx context.Context, dir, routes string) (*source, error) {
 		}
 	}
 	return s, nil
-}
-
-// harness matches the imports with which the routes simulate a network and report their results.
-var harness = anyOf(module + `(verdict|bench/.*|internal/(judge|process|testutil)/.*|internal/base/probe)`)
-
-// nodePackages returns the import paths of the checkout's packages that the routes depend on, other than through their
-// harness. It adds env to the environment of the go command.
-func nodePackages(ctx context.Context, dir, routes string, env []string) ([]string, error) {
-	list := func(args ...string) ([]string, error) {
-		output, err := command.Text(ctx, dir, env, append([]string{"go", "list", countersFlag}, args...)...)
-		return strings.Fields(output), err
-	}
-	imports, err := list("-f", `{{join .Imports " "}}`, routes)
-	if err != nil {
-		return nil, err
-	}
-	const ownPath = "{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}"
-	return list(append([]string{"-deps", "-f", ownPath}, slices.DeleteFunc(imports, harness.MatchString)...)...)
 }
 
 // readFile returns the file from which syntax has been parsed.
@@ -131,18 +104,7 @@ func (s *source) index(p *packages.Package, file *edit.File, helpers map[*types.
 			s.functions[lineAt(number)] = f
 		}
 	}
-	for _, number := range declaredLines(p.Fset, file.Syntax) {
+	for number := range uncounted.DeclaredLines(p.Fset, file.Syntax) {
 		s.isDeclared[lineAt(number)] = true
 	}
-}
-
-// declaredLines returns the lines of file whose passes are declared with a reason.
-func declaredLines(fset *token.FileSet, file *ast.File) (numbers []int) {
-	for comment, number := range uncounted.CommentedLines(fset, file) {
-		// The directive may follow another comment on its line.
-		if _, reason, _ := strings.Cut(comment.Text, directive+" "); strings.TrimSpace(reason) != "" {
-			numbers = append(numbers, number)
-		}
-	}
-	return numbers
 }

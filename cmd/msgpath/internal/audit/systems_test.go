@@ -51,7 +51,7 @@ func TestFilesOfOtherSystemsDeclareTheirPasses(t *testing.T) {
 	filesBySystem := make(map[string][]string)
 	numSystems := make(map[string]int) // by file
 	for _, system := range systems {
-		node, err := nodePackages(t.Context(), checkout, routesPackage, envFor(system))
+		node, err := importedPackages(t.Context(), checkout, envFor(system), routesPackage)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +82,7 @@ func TestFilesOfOtherSystemsDeclareTheirPasses(t *testing.T) {
 	}
 	if want := planted + ":8"; !slices.Equal(undeclared, []string{want}) {
 		t.Errorf("want only %s; declare the others with %s reason, or move them to a file of all systems:\n%s",
-			want, directive, strings.Join(undeclared, "\n"))
+			want, uncounted.PassDirective, strings.Join(undeclared, "\n"))
 	}
 }
 
@@ -142,10 +142,10 @@ func undeclaredPasses(t *testing.T, config packages.Config, system string, files
 			t.Fatalf("%s, with probes: %v", system, err)
 		}
 		for _, file := range probed {
-			declared := declaredLines(p.Fset, file)
+			declared := uncounted.DeclaredLines(p.Fset, file)
 			for n := range ast.Preorder(file) {
 				at := p.Fset.Position(n.Pos())
-				if mayBePass(info, n) && !slices.Contains(declared, at.Line) {
+				if _, isDeclared := declared[at.Line]; mayBePass(info, n) && !isDeclared {
 					lines = append(lines, fmt.Sprintf("%s:%d", at.Filename, at.Line))
 				}
 			}
@@ -182,5 +182,5 @@ func mayBePass(info *types.Info, n ast.Node) bool {
 	if !isFunc || callee.Pkg() == nil || callee.Pkg().Path() != probePath || callee.Name() == "Header" {
 		return false
 	}
-	return len(call.Args) == 0 || !isStringType(info.TypeOf(call.Args[0]))
+	return len(call.Args) == 0 || !uncounted.IsString(info.TypeOf(call.Args[0]))
 }

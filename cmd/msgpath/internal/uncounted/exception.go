@@ -1,6 +1,7 @@
 package uncounted
 
 import (
+	"cmp"
 	"go/ast"
 	"go/token"
 	"iter"
@@ -10,6 +11,10 @@ import (
 
 // directive begins a comment that declares an exception: an event that needs no counter.
 const directive = "//msgpath:uncounted"
+
+// PassDirective, followed by a reason, declares the work that one line does on a payload. Package audit checks it at
+// run time.
+const PassDirective = "//msgpath:pass"
 
 // recordUse records that e is needed for an event at one more site.
 func (e *Exception) recordUse(event Event) {
@@ -23,7 +28,7 @@ func (e *Exception) recordUse(event Event) {
 // applies to.
 func (r *reader) readExceptions(file *ast.File) (all []*Exception) {
 	r.exceptionsByLine = make(map[int]*Exception)
-	for c, line := range CommentedLines(r.Fset, file) {
+	for c, line := range commentedLines(r.Fset, file) {
 		reason, ok := strings.CutPrefix(c.Text, directive)
 		if !ok || reason != "" && !strings.ContainsAny(reason[:1], " \t") {
 			continue
@@ -35,9 +40,53 @@ func (r *reader) readExceptions(file *ast.File) (all []*Exception) {
 	return all
 }
 
-// CommentedLines yields each comment of file with the line that it applies to. A comment that follows code applies to
+// readDeclarations returns an exception for each PassDirective of a file, and stores it in r.declarationsByLine.
+func (r *reader) readDeclarations(file *ast.File) (all []*Exception) {
+	r.declarationsByLine = make(map[int]*Exception)
+	for line, d := range DeclaredLines(r.Fset, file) {
+		e := &Exception{Place: r.place(d.pos), Reason: d.reason}
+		all = append(all, e)
+		r.declarationsByLine[line] = e
+	}
+	return all
+}
+
+// declarationOf returns the declaration that covers a site at n, or nil. call is the site's call, and may be nil. In a
+// call of several lines, the audit wants the declaration on the line of the payload, so that line is accepted too.
+func (r *reader) declarationOf(n ast.Node, call *ast.CallExpr) *Exception {
+	declaration := r.declarationsByLine[r.place(n.Pos()).Line]
+	if call == nil {
+		return declaration
+	}
+	for _, argument := range call.Args {
+		if t := r.TypesInfo.TypeOf(argument); t != nil && (IsBytes(t) || r.isMessage(t)) {
+			declaration = cmp.Or(declaration, r.declarationsByLine[r.place(argument.Pos()).Line])
+		}
+	}
+	return declaration
+}
+
+// A Declaration is a comment with PassDirective and a reason.
+type Declaration struct {
+	pos    token.Pos
+	reason string
+}
+
+// DeclaredLines returns the declarations of file by the line that each applies to.
+func DeclaredLines(fset *token.FileSet, file *ast.File) map[int]Declaration {
+	declared := make(map[int]Declaration)
+	for c, line := range commentedLines(fset, file) {
+		_, reason, _ := strings.Cut(c.Text, PassDirective+" ") // the directive may follow another comment on its line
+		if reason = strings.TrimSpace(reason); reason != "" {
+			declared[line] = Declaration{c.Pos(), reason}
+		}
+	}
+	return declared
+}
+
+// commentedLines yields each comment of file with the line that it applies to. A comment that follows code applies to
 // its own line. Any other applies to the line after its comment group.
-func CommentedLines(fset *token.FileSet, file *ast.File) iter.Seq2[*ast.Comment, int] {
+func commentedLines(fset *token.FileSet, file *ast.File) iter.Seq2[*ast.Comment, int] {
 	return func(yield func(*ast.Comment, int) bool) {
 		hasCode := make(map[int]bool)
 		ast.Inspect(file, func(n ast.Node) bool {

@@ -99,7 +99,7 @@ func (r *reader) takesBytes(call *ast.CallExpr) bool {
 
 func (r *reader) isByteSlice(x ast.Expr) bool {
 	t := r.TypesInfo.TypeOf(x)
-	return t != nil && isBytes(t)
+	return t != nil && IsBytes(t)
 }
 
 // inCounterCall reports whether stack contains a call of package counters. The arguments of such a call only

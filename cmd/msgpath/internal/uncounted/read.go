@@ -17,6 +17,8 @@ type summary struct {
 	pkg        *types.Package
 	units      []*unit
 	exceptions []*Exception
+
+	declarations []*Exception // the comments with PassDirective; most are for work that only the audit sees
 }
 
 // A unit is a node of the call graph: a declared function, including its function literals, or the initializer
@@ -50,6 +52,7 @@ type site struct {
 	at            Place
 	scope         span       // the code that runs together with the site
 	lineException *Exception // applies to the site's line; may be nil
+	declaration   *Exception // the PassDirective of the site's line; may be nil
 	checkedEvents eventSet   // events for which checkSite has already visited the site
 }
 
@@ -70,11 +73,12 @@ func (s span) nestsWith(t span) bool {
 // A reader finds the sites and counter calls in the units of one file, one unit at a time.
 type reader struct {
 	*packages.Package
-	root             string // directory of the module
-	exceptionsByLine map[int]*Exception
-	unit             *unit // the unit that is being read
-	unitSpan         span
-	payloads         map[types.Object]bool // variables that were assigned a payload
+	root               string // directory of the module
+	exceptionsByLine   map[int]*Exception
+	declarationsByLine map[int]*Exception
+	unit               *unit // the unit that is being read
+	unitSpan           span
+	payloads           map[types.Object]bool // variables that were assigned a payload
 }
 
 // summarize reads the functions and variables of a package.
@@ -86,8 +90,8 @@ func summarize(pkg *packages.Package, root string) *summary {
 			continue
 		}
 		r := reader{Package: pkg, root: root}
-		all := r.readExceptions(file)
-		s.exceptions = append(s.exceptions, all...)
+		s.exceptions = append(s.exceptions, r.readExceptions(file)...)
+		s.declarations = append(s.declarations, r.readDeclarations(file)...)
 		packageException = cmp.Or(packageException, r.exceptionsByLine[r.place(file.Package).Line])
 		read := func(u *unit, decl ast.Node, outerDecl ast.Node) {
 			u.pkg = pkg.Types
@@ -152,7 +156,7 @@ func (r *reader) visit(n ast.Node, stack []ast.Node) bool {
 		}
 	case *ast.CallExpr:
 		if what := r.describeCopy(n, stack[len(stack)-1]); what != "" {
-			r.addSite(&site{event: Copy, what: what}, n, stack)
+			r.addSite(&site{event: Copy, what: what, declaration: r.declarationOf(n, n)}, n, stack)
 		}
 	case *ast.AssignStmt:
 		for i, from := range n.Rhs {
@@ -185,6 +189,7 @@ func (r *reader) recordMention(id *ast.Ident, fn *types.Func, stack []ast.Node) 
 	}
 	s.passesBytes = call != nil && r.takesBytes(call) && !r.inCounterCall(stack)
 	s.sharesFinding = s.event == Hash || fn.Pkg().Path() == protowirePath
+	s.declaration = r.declarationOf(id, call)
 	r.addSite(s, id, stack)
 }
 

@@ -50,7 +50,8 @@ const wrongException = "exception"
 // IsWork reports whether f is an event that nothing counts.
 func (f Finding) IsWork() bool { return f.Event != wrongException }
 
-// An Exception is a //msgpath:uncounted comment, which declares that events need no counter.
+// An Exception is a comment that declares that events need no counter: //msgpath:uncounted, or a //msgpath:pass that
+// covers an event.
 type Exception struct {
 	Place
 	Reason string   `json:"reason"`
@@ -77,6 +78,11 @@ func newReport(summaries []*summary, wanted map[string]bool) Report {
 			continue
 		}
 		r.Packages++
+		for _, d := range s.declarations {
+			if d.Sites > 0 {
+				r.Exceptions = append(r.Exceptions, *d)
+			}
+		}
 		for _, e := range s.exceptions {
 			r.Exceptions = append(r.Exceptions, *e)
 			reportIf := func(isWrong bool, message string) {
