@@ -82,7 +82,7 @@ func TestRiseIsLinkedOpenAndMarked(t *testing.T) {
 					double(f)
 				}
 			},
-			link: "route store/100B", cell: "2 (+1)", totals: []string{"store: 1 0 0 2 (+1) 0 3 (+1) 4"},
+			link: "route store/100B", cell: "2 (+1)", totals: []string{"store: 1 0 0 2 (+1) 0 3 (+1) 4 0"},
 		},
 		{
 			name: "only bytes",
@@ -91,7 +91,7 @@ func TestRiseIsLinkedOpenAndMarked(t *testing.T) {
 					f.Bytes *= 2
 				}
 			},
-			link: "route store/100B", cell: "1 (+100 kB)", totals: []string{"store: 1 0 0 1 (+100 kB) 0 2 (+100 kB) 4"},
+			link: "route store/100B", cell: "1 (+100 kB)", totals: []string{"store: 1 0 0 1 (+100 kB) 0 2 (+100 kB) 4 0"},
 		},
 		{
 			name: "one message in a long run",
@@ -109,7 +109,7 @@ func TestRiseIsLinkedOpenAndMarked(t *testing.T) {
 					double(f)
 				}
 			},
-			link: "route store/100kB", cell: "2 (+1)", totals: []string{"store: 1 0 0 1 0 2 5 (+1)"},
+			link: "route store/100kB", cell: "2 (+1)", totals: []string{"store: 1 0 0 1 0 2 5 (+1) 0"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -170,7 +170,7 @@ func timedRoutes(p Page, seconds float64) (timed verdict.Record) {
 func TestRiseOnARouteWithSeveralTimedRuns(t *testing.T) {
 	p := Page{Before: new(timedRoutes(routesPage(t), 1e-3)), Run: timedRoutes(riseOnRoute(t), 2e-3)}
 	p.Diff = new(diff.Compare(*p.Before, p.Run, diff.Options{}))
-	wantRoutes(t, p, "outbox-resend: 0 2 1 1 1 5 1", "store: 1 0 0 2 (+1) 0 3 (+1) 4", "filter: 1 0 0 1 0 2 1")
+	wantRoutes(t, p, "outbox-resend: 0 2 1 1 1 5 1 0", "store: 1 0 0 2 (+1) 0 3 (+1) 4 0", "filter: 1 0 0 1 0 2 1 0")
 	page := string(render(t, WriteHTML, p))
 	for _, text := range []string{">route store/100B</a>", "CPU time per message", "Medians before and after"} {
 		if !strings.Contains(page, text) {

@@ -35,10 +35,7 @@ var archiveCheck = runtime.FuncForPC(reflect.ValueOf((*network).storedRows).Poin
 // allocated outside the functions that count their work. It subtracts what the line allocates on the same route with
 // small payloads, such as a buffer for each connection.
 func simulateAndProfile(t *testing.T, run func(*network)) (counts map[string]counters.Set, uncounted map[probe.Line]int64) {
-	defer steadyRuntime()()
-	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
-	runtime.MemProfileRate = profileRate
-
+	defer profileSteadily()()
 	atStart := heapProfile()
 	simulate(t, run, smallPayload)
 	afterSmall := heapProfile()
@@ -54,6 +51,17 @@ func simulateAndProfile(t *testing.T, run func(*network)) (counts map[string]cou
 		uncounted[at] = (uncounted[at] - small[at]) - (small[at] - start[at])
 	}
 	return counts, uncounted
+}
+
+// profileSteadily is like steadyRuntime, and also lets the heap profile record each large payload.
+func profileSteadily() (restore func()) {
+	restoreRuntime := steadyRuntime()
+	rate := runtime.MemProfileRate
+	runtime.MemProfileRate = profileRate
+	return func() {
+		runtime.MemProfileRate = rate
+		restoreRuntime()
+	}
 }
 
 // steadyRuntime turns off all processors but one, and the garbage collector. Either would make a pool miss at random.
