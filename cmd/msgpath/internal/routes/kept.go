@@ -62,6 +62,7 @@ func keptBy(t *testing.T, route func(*network), messageCount int) (kept int64) {
 			n.emptyCache(m)
 		}
 		n.wait(releaseDelay)
+		removeStoppedTimers()
 		kept = livePayloads() - before
 	})
 	return kept
@@ -91,6 +92,14 @@ func (n *network) emptyCache(m member) {
 	if n.countsKept && m.Relay() != nil {
 		n.serve(n.t.Context(), m, http.MethodGet, "/relay/v1/messages/"+url.PathEscape(topic), nil, nil)
 	}
+}
+
+// removeStoppedTimers makes the runtime drop the timers that were stopped. Their functions, such as an inbox's timeout
+// for a handler, would otherwise keep messages by chance. Go removes them all when a timer that was reset is due.
+func removeStoppedTimers() {
+	fired := make(chan struct{})
+	time.AfterFunc(time.Hour, func() { close(fired) }).Reset(time.Nanosecond)
+	<-fired
 }
 
 // livePayloads returns how many large payloads would fit into the large buffers that are in use.

@@ -75,3 +75,23 @@ func TestKeptPayloads(t *testing.T) {
 		})
 	}
 }
+
+func TestStoppedTimerKeepsNothing(t *testing.T) {
+	kept := keptBy(t, func(n *network) {
+		var timers []*time.Timer
+		for _, m := range n.messages {
+			timers = append(timers, time.AfterFunc(time.Minute, func() { runtime.KeepAlive(m) }))
+		}
+		// Go soon removes a stopped timer if it is the first or the last one in its heap.
+		time.AfterFunc(time.Minute-time.Second, func() {})
+		for range 100 {
+			time.AfterFunc(time.Hour, func() {})
+		}
+		for _, timer := range timers {
+			timer.Stop()
+		}
+	}, numMessages)
+	if kept != 0 {
+		t.Errorf("stopped timers keep %d payloads", kept)
+	}
+}

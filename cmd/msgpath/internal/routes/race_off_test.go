@@ -1,0 +1,5 @@
+//go:build !race && msgpathcounters
+
+package routes
+
+const raceEnabled = false
