@@ -123,7 +123,7 @@ func newAnswer(p Page) answer {
 	}
 	a.setHeading(p, len(rises) > 0, len(better) > 0)
 	if len(a.Causes)+len(a.Failures) == 0 {
-		timed, _ := splitUntimed(&p.Run)
+		timed, _ := p.Run.SplitUntimed()
 		a.Lead = leadText(timed.Index())
 	}
 	return a

@@ -21,7 +21,7 @@ const (
 )
 
 // Remedy says what to do about a Finding.
-const Remedy = "Remove that work, count its bytes, or declare it at its line: " + uncounted.PassDirective + " reason"
+const Remedy = "Remove that work, count its bytes, or declare it at its line, for vet too: " + uncounted.PassDirective + " reason"
 
 // A Report is the result of an audit.
 type Report struct {
