@@ -36,12 +36,9 @@ func (r Report) Names(file string, line int) bool {
 	})
 }
 
-// Run audits the checkout in dir. Go's build cache and test cache decide what is compiled and run again.
-func Run(ctx context.Context, dir string) (Report, error) {
-	node, err := NodePackages(ctx, dir)
-	if err != nil {
-		return Report{}, err
-	}
+// Run audits the checkout in dir, whose [NodePackages] are node. Go's build cache and test cache decide what is
+// compiled and run again.
+func Run(ctx context.Context, dir string, node []string) (Report, error) {
 	return run(ctx, dir, routesPackage, node)
 }
 

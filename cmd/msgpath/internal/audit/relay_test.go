@@ -67,7 +67,11 @@ func TestWrongEditsOfTheRelay(t *testing.T) {
 		e.apply(t, dir)
 		files = append(files, e.file)
 	}
-	report, err := Run(t.Context(), dir)
+	node, err := NodePackages(t.Context(), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := Run(t.Context(), dir, node)
 	if err != nil {
 		t.Fatal(err)
 	}

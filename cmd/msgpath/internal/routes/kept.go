@@ -28,13 +28,16 @@ const releaseDelay = 15 * time.Second
 // keeps of as many further messages counts.
 const maxBoundedMessages = 20
 
+// screeningMessages is the length of the run that decides whether a route needs the longer ones. Half of them must be
+// more than the fixed buffers of a payload's size, of which each Waku node with an archive has one.
+const screeningMessages = 6
+
 // addKept adds to r the payloads that a route keeps in memory for each message, as copies of the node verdict.KeptNode.
 // They are rounded to halves, because only every second message has the optional fields.
 func addKept(t *testing.T, r *verdict.Record, run *verdict.Run, route func(*network)) {
 	defer profileSteadily()()
 	run.Nodes = append(run.Nodes, verdict.Node{Name: verdict.KeptNode, Delivered: numMessages})
-	// The usual route needs no longer runs. Its figure is not always 0: a Waku node has one fixed buffer of a payload's size.
-	if keptBy(t, route, numMessages) < numMessages/2 {
+	if keptBy(t, route, screeningMessages) < screeningMessages/2 {
 		return
 	}
 

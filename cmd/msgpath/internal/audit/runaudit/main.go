@@ -17,7 +17,7 @@ func main() {
 	log.SetPrefix("audit: ")
 	log.Print("running the routes in a build with probes")
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	report, err := audit.Run(ctx, ".")
+	report, err := run(ctx)
 	stop()
 	if err != nil {
 		log.Fatal(err)
@@ -29,4 +29,12 @@ func main() {
 		log.Fatal(audit.Remedy)
 	}
 	log.Printf("on %d routes, each pass over a payload is counted or declared", report.Routes)
+}
+
+func run(ctx context.Context) (audit.Report, error) {
+	node, err := audit.NodePackages(ctx, ".")
+	if err != nil {
+		return audit.Report{}, err
+	}
+	return audit.Run(ctx, ".", node)
 }
