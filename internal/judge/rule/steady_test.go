@@ -38,7 +38,10 @@ func TestDeclared(t *testing.T) {
 
 func TestAccumulatesMessages(t *testing.T) {
 	accumulates := func(count, bytes, messages float64) bool {
-		return AccumulatesMessages(Amount{Count: count, Bytes: bytes}, messages, 1000)
+		return AccumulatesMessages(Amount{Count: count, Bytes: bytes}, messages, 1000, false)
+	}
+	inLibrary := func(count, bytes float64) bool {
+		return AccumulatesMessages(Amount{Count: count, Bytes: bytes}, 200, 300, true)
 	}
 	table[bool]{
 		"as append grows":      {accumulates(31, 1e6, 1000), true},
@@ -46,6 +49,9 @@ func TestAccumulatesMessages(t *testing.T) {
 		"one for each message": {accumulates(10, 1e6, 10), false},
 		"small steps":          {accumulates(3, 6000, 1000), false},
 		"larger steps":         {accumulates(3, 6100, 1000), true},
+		"a library's index":    {inLibrary(40, 15e3), true},
+		"a library's batches":  {inLibrary(80, 120e3), false},
+		"all but one message":  {inLibrary(199, 15e3), false},
 	}.check(t)
 }
 
