@@ -24,10 +24,6 @@ var (
 	borrowingNames = regexp.MustCompile(`^(Write|WriteAt|WriteTo|Read|ReadAt|ReadFrom|Scan|GobDecode|Unmarshal(JSON|Text|Binary))$`)
 )
 
-// jsonReads matches the calls that may refill the buffer of a jsontext.Decoder, their first argument. ReadValue returns
-// a part of that buffer. Following the package's code instead would report writes to an input that is parsed in place.
-var jsonReads = regexp.MustCompile(`^(\(\*encoding/json/jsontext\.Decoder\)\.(Read|Skip|Peek)|encoding/json/v2\.UnmarshalDecode)`)
-
 const functionValue = "a function value"
 
 // A callee holds what is known about a called function without analyzing its body.
@@ -57,6 +53,10 @@ func (f callee) isAppend(s *types.Signature) bool {
 func (g *graph) readCallByConvention(at ssa.CallInstruction) {
 	args := at.Common().Args
 	f := g.program.calleeOf(at.Common())
+	if action, ok := lenderCalls[f.fullName]; ok {
+		g.readLenderCall(at, action)
+		return
+	}
 	var buffer []*place
 	if i := slices.IndexFunc(args, func(v ssa.Value) bool { return isBytes(v.Type()) }); i >= 0 {
 		buffer = g.pointsTo(args[i])
@@ -67,15 +67,12 @@ func (g *graph) readCallByConvention(at ssa.CallInstruction) {
 	case f.fullName == "(*sync.Map).Store", f.fullName == "(*sync/atomic.Value).Store":
 		g.store(elements(g.pointsTo(args[0])), g.pointsTo(args[len(args)-1]), anyPointer, at)
 	case f.fullName == "bufio.SplitFunc": // it returns a part of its argument, and does not keep the argument
-	case jsonReads.MatchString(f.fullName):
-		buffer = children(g.pointsTo(args[0]), "buffer", nil)
-		g.mark(refilled, buffer, at)
 	case fillingNames.MatchString(f.name):
 		g.mark(written, buffer, at)
 		g.mark(refilled, buffer, at)
 	case f.isAppend(at.Common().Signature()):
 		g.mark(written, buffer, at)
-	case borrowingNames.MatchString(f.name), f.fullName == "(encoding/json/jsontext.Value).Clone":
+	case borrowingNames.MatchString(f.name):
 		g.mark(copied, buffer, at)
 	case f.isUnknown && g.program.tracedCopies[at.Pos()]: // the traces show that the call copies
 		g.mark(copied, buffer, at)
@@ -110,14 +107,13 @@ func mayRunLater(t types.Type) bool {
 }
 
 // resultByConvention returns the places that a result of type t refers to. buffer holds the places of the call's
-// first argument that is bytes, or of the buffer of a JSON decoder.
+// first argument that is bytes.
 func (g *graph) resultByConvention(call *ssa.Call, f callee, t types.Type, buffer []*place) []*place {
 	isAppend := f.isAppend(call.Call.Signature())
-	returnsPartOfBuffer := f.fullName == "bufio.SplitFunc" || jsonReads.MatchString(f.fullName)
 	switch {
 	case f.fullName == "(*sync.Pool).Get":
 		return []*place{g.memoryFrom(pooled, "a sync.Pool", call)}
-	case isBytes(t) && returnsPartOfBuffer, isBytes(t) && isAppend && len(buffer) > 0:
+	case isBytes(t) && f.fullName == "bufio.SplitFunc", isBytes(t) && isAppend && len(buffer) > 0:
 		return buffer
 	case f.isUnknown && !isAppend, f.fullName == "syscall.Mmap":
 		return []*place{g.memoryFrom(foreign, resultOf(f.name), call)}

@@ -34,6 +34,7 @@
 //	places.go, graph.go, order.go   the model
 //	instructions.go                 what each instruction adds to the model
 //	calls.go, conventions.go        calls that can be followed, and those that cannot
+//	lenders.go                      readers of the standard library whose results are valid until their next call
 //	iterators.go                    a range over a function, as an ordinary loop
 //	flows.go, hazards.go            facts, and what invalidates their bytes
 //	holders.go                      bytes that a function allocates and gives to several sinks

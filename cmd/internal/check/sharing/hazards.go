@@ -93,7 +93,7 @@ func (g *graph) outlastsRelease(e *edge, release, producer ssa.Instruction) bool
 func (g *graph) refillOf(w flow) hazard {
 	sink, bytes := w.destination(), w.bytes()
 	root := bytes.root()
-	accumulates := sink.kind == channel || sink.kind == goroutine || sink.isElement()
+	accumulates := sink.kind == channel || sink.kind == goroutine || sink.isElement() && !g.isScanTarget(w)
 	// persists is true if the buffer is in a field or a global variable, where the next call finds it.
 	persists := root.producer == nil && (bytes.kind != parameter || bytes.lastField() != "")
 	// Bytes that an unexported function just returns or stores do not count as escaping. Any edited caller of that
@@ -146,7 +146,7 @@ func (g *graph) markStale() {
 	for _, b := range g.fn.Blocks {
 		for _, definition := range b.Instrs {
 			slice, ok := definition.(ssa.Value)
-			if !ok || !isBytes(slice.Type()) {
+			if !ok || !isBytes(slice.Type()) && !isSlice(slice.Type()) {
 				continue
 			}
 			for _, refill := range refills {

@@ -26,8 +26,10 @@ func (g *graph) readInstruction(at ssa.Instruction) {
 		for _, v := range i.Edges {
 			g.addTargets(i, g.pointsTo(v)...)
 		}
-	case *ssa.ChangeType, *ssa.ChangeInterface, *ssa.MakeInterface, *ssa.TypeAssert, *ssa.SliceToArrayPointer, *ssa.MultiConvert:
+	case *ssa.ChangeType, *ssa.ChangeInterface, *ssa.MakeInterface, *ssa.SliceToArrayPointer, *ssa.MultiConvert:
 		g.addTargets(i.(ssa.Value), g.pointsTo(*i.Operands(nil)[0])...)
+	case *ssa.TypeAssert:
+		g.readTypeAssert(i)
 	case *ssa.Convert:
 		g.readConvert(i)
 	case *ssa.BinOp:
@@ -62,6 +64,7 @@ func (g *graph) readInstruction(at ssa.Instruction) {
 		g.readUnOp(i)
 	case *ssa.Store:
 		g.store(g.pointsTo(i.Addr), g.pointsTo(i.Val), i.Val.Type(), at)
+		g.readOption(i)
 		if element, ok := i.Addr.(*ssa.IndexAddr); ok && isBytes(element.X.Type()) { // b[i] = c
 			g.mark(written, g.pointsTo(element.X), at)
 		}

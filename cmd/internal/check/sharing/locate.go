@@ -109,7 +109,8 @@ func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 // copyableValue returns the expression of mention, if package alias can insert a copy of the bytes there. Package alias
 // wraps the expression in a call or, if the expression is an assigned variable, adds a statement after the assignment.
 func (v *version) copyableValue(mention *ssa.DebugRef) (_ Value, ok bool) {
-	canBeCopied := isByteSlice(mention.X.Type()) || isString(mention.X.Type())
+	t := mention.X.Type()
+	canBeCopied := isByteSlice(t) || isString(t) || isNamed(t, "encoding/xml", "Token")
 	if mention.IsAddr || v.isFieldName(mention) || !canBeCopied {
 		return Value{}, false
 	}

@@ -61,6 +61,7 @@ type place struct {
 
 	isBytes       bool // some value that refers to the place is a slice of bytes
 	holdsBytes    bool // some value that refers to the place is a slice of bytes, or leads to one
+	isRawBytes    bool // some value that refers to the place is a *sql.RawBytes
 	standsForMany bool // the place stands for several objects, so a store adds an edge and replaces none
 
 	children []*place
@@ -159,10 +160,11 @@ func (p *place) edgesTo(target *place) (edges []*edge) {
 	return edges
 }
 
-// recordType updates isBytes and holdsBytes for a value of type t that refers to p. It returns p.
+// recordType updates isBytes, holdsBytes and isRawBytes for a value of type t that refers to p. It returns p.
 func (p *place) recordType(t types.Type) *place {
 	p.isBytes = p.isBytes || isBytes(t)
 	p.holdsBytes = p.holdsBytes || holdsBytes(t)
+	p.isRawBytes = p.isRawBytes || isNamed(pointedTo(t), "database/sql", "RawBytes")
 	return p
 }
 

@@ -26,8 +26,9 @@ type match struct {
 	flow
 	rule rule
 
-	// replacesPrivateBytes is set if the base had private bytes where the flow has shared ones. Only then may package
-	// alias insert a copy there for its test run. Anywhere else, a copy would change what the program does.
+	// replacesPrivateBytes is set if the base had private bytes where the flow has shared ones, or if the bytes are a
+	// lender's, which no program may rely on sharing. Only then may package alias insert a copy there for its test run.
+	// Anywhere else, a copy would change what the program does.
 	replacesPrivateBytes bool
 }
 
@@ -61,7 +62,7 @@ func applyRules(comparisons []*comparison, removed []*version) {
 			case hazardRule, contractRule:
 				// The count of copies need not have fallen, because the copy may remain on another path.
 				replacesPrivateBytes := x.wasCopied(w) && x.before.tally[fact{private, w.coarseFact().sink}] > 0
-				x.matches = append(x.matches, match{w, r, replacesPrivateBytes})
+				x.matches = append(x.matches, match{w, r, replacesPrivateBytes || isLent(w.bytes())})
 			}
 		}
 	}

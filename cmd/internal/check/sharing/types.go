@@ -21,6 +21,11 @@ func isBasic(t types.Type, k types.BasicKind) bool {
 
 func isString(t types.Type) bool { return isBasic(t, types.String) }
 
+func isSlice(t types.Type) bool {
+	_, ok := t.Underlying().(*types.Slice)
+	return ok
+}
+
 func isByteSlice(t types.Type) bool {
 	slice, ok := t.Underlying().(*types.Slice)
 	return ok && isBasic(slice.Elem(), types.Byte)

@@ -10,7 +10,7 @@ import (
 // Restore makes a copy of x where the change under test has removed one, as in m.data = x for m.data = bytes.Clone(x).
 // number identifies that removed copy. The result is called a view, and x is its origin. A view is a [loan] that ends
 // (becomes invalid) when its origin is overwritten or released. Restore returns x itself if it skips this call (see
-// isSampled and onlyCopy), if no loan can be made, or if x is neither a string nor a byte slice.
+// isSampled and onlyCopy), if no loan can be made, or if x holds neither a string nor a byte slice.
 func Restore[T any](s *Scope, number int, x T) T {
 	return replaceWithView(x, viewRequest{removedCopy, number, s})
 }
@@ -41,6 +41,11 @@ func replaceWithView[T any](x T, v viewRequest) T {
 	case isByteSlice[T]():
 		b := (*[]byte)(unsafe.Pointer(&x))
 		*b = v.view(*b)
+	case reflect.TypeFor[T]().Kind() == reflect.Interface: // such as an xml.Token
+		if b := reflect.ValueOf(x); b.IsValid() && isBytes(b.Type()) {
+			return reflect.ValueOf(v.view(b.Bytes())).Convert(b.Type()).Interface().(T)
+		}
+		v.view(nil) // records that the line ran
 	}
 	return x
 }
