@@ -57,7 +57,9 @@ func addTraceFindings(all []*comparison) {
 	for _, x := range all {
 		x.addFewerDecodes()
 		for _, baseLine := range x.fewerCopies {
-			if _, _, isGone := x.Replacement(baseLine); isGone && !x.needsReview() && x.isUnexplained(baseLine) {
+			_, _, isGone := x.Replacement(baseLine)
+			isCause := isGone || x.after.sharesWhatItCopies() && slices.ContainsFunc(x.before.callsAt(baseLine), x.stillShowsCopy)
+			if isCause && !x.needsReview() && x.isUnexplained(baseLine) {
 				x.addFindingNear(baseLine, clause, question)
 			}
 		}
@@ -94,11 +96,26 @@ func (x *comparison) isUnexplained(baseLine int) bool {
 			return true
 		case slices.ContainsFunc(callee.edges, func(e *edge) bool { return e.from.kind == argument }):
 			return true // the callee hands the bytes to a call that cannot be followed
-		case x.after.countCopies() >= x.before.countCopies() && x.before.copiesAt(call):
-			return true // the source still shows the copy, so a condition or an option skips it
+		case x.stillShowsCopy(call):
+			return true
 		}
 	}
 	return false
+}
+
+// stillShowsCopy reports whether the base's call copies, and the function has lost no copy. If the traces show that the
+// call copies less, a condition or an option now skips its copy, and no other edit can explain that.
+func (x *comparison) stillShowsCopy(call ssa.CallInstruction) bool {
+	return x.after.countCopies() >= x.before.countCopies() && x.before.copiesAt(call)
+}
+
+// sharesWhatItCopies reports whether the function also keeps, returns or passes on some bytes that it copies. Otherwise
+// a skipped copy is harmless, as in an early return for a duplicate.
+func (v *version) sharesWhatItCopies() bool {
+	return slices.ContainsFunc(v.flows, func(shared flow) bool {
+		isCopy := func(w flow) bool { return w.kind() == copied && w.bytes().isWithin(shared.bytes()) }
+		return shared.origin != private && !shared.kind().isAction() && slices.ContainsFunc(v.flows, isCopy)
+	})
 }
 
 // onlyLostAdjacentCopy reports whether the change keeps the base's call, and has only removed a separate copy from
