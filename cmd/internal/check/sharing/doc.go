@@ -41,6 +41,7 @@
 //	rules.go                        the four rules
 //	locate.go, words.go             the line of a finding, the expression to watch, and the finding's text
 //	watches.go, traced.go           removed copies that only a test run or a benchmark's trace can judge
+//	clones.go                       removed clones of strings, which may keep a large string alive
 //	tokens.go                       the calls of bufio.Scanner.Bytes
 //	print_test.go                   the flows as text
 //
