@@ -36,6 +36,8 @@ const (
 	MoreAllocations Problem = "more-allocations"
 	// InvalidBytes is a use of bytes after their release, which the code before the change does not have.
 	InvalidBytes Problem = "invalid-bytes"
+	// GrowingHeap is a line that no longer copies a small part of a buffer, so that each message's buffer stays alive.
+	GrowingHeap Problem = "growing-heap"
 	// Unreviewed is a line that newly shares bytes and needs a review. It fails only with the setting
 	// "aliasing: strict".
 	Unreviewed Problem = "unreviewed"
@@ -70,7 +72,8 @@ func (p Problem) Outcome() int {
 		return Passed
 	case NothingInCommon, NothingCompared, TimeNotCompared, AllocationsNotCompared:
 		return Unexamined
-	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, FailedCriterion, Slower, MoreAllocations, InvalidBytes, Unreviewed:
+	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, FailedCriterion, Slower, MoreAllocations,
+		InvalidBytes, GrowingHeap, Unreviewed:
 		return Failed
 	}
 	return Invalid

@@ -1,6 +1,8 @@
 package sharing
 
 import (
+	"go/ast"
+	"go/types"
 	"slices"
 
 	"golang.org/x/tools/go/ssa"
@@ -11,7 +13,8 @@ import (
 //
 //	seen[strings.Clone(line[:n])] = true  =>  seen[line[:n]] = true
 //
-// A run seldom shows the effect, because most benchmarks repeat one input. So the source alone gives the finding.
+// A run seldom shows the effect, because most benchmarks repeat one input. So the source alone gives the finding. The
+// clone's former argument is watched all the same, so that package alias can compare the live heap.
 
 // addLostClones adds a finding for each clone that the change has deleted, if the function now has fewer of them.
 func (x *comparison) addLostClones() {
@@ -21,11 +24,46 @@ func (x *comparison) addLostClones() {
 	}
 	for _, clone := range clones {
 		line := x.before.lineOf(clone)
-		if _, _, isGone := x.Replacement(line); isGone {
-			x.addFindingNear(line, "no longer clones a string that it stores or passes on",
-				"Is it a small part of a large string or buffer? Whoever keeps it then keeps all of that alive.")
+		first, end, isGone := x.Replacement(line)
+		if !isGone {
+			continue
+		}
+		values := x.after.valuesWithText(x.before.argumentText(clone), first, end)
+		if slices.ContainsFunc(x.findings, func(f Finding) bool { return f.overlapsAny(values) }) {
+			values = nil // another finding watches them
+		}
+		x.addFindingNear(line, "no longer clones a string that it stores or passes on",
+			"Does anyone keep it for long? A substring keeps its whole string or buffer alive.")
+		x.findings[len(x.findings)-1].Values = values
+	}
+}
+
+// argumentText returns the source text of the string that clone copies.
+func (v *version) argumentText(clone *ssa.Call) string {
+	for _, g := range v.graphs {
+		for _, m := range g.mentions() {
+			if call, ok := m.Expr.(*ast.CallExpr); ok && m.X == clone && len(call.Args) == 1 {
+				return types.ExprString(call.Args[0])
+			}
 		}
 	}
+	return ""
+}
+
+// valuesWithText returns the expressions on the lines [first, end) that have the given source text, and at which a copy
+// can be put back.
+func (v *version) valuesWithText(text string, first, end int) (values []Value) {
+	for _, g := range v.graphs {
+		for _, m := range g.mentions() {
+			if line := v.lineOf(m); line < first || line >= end || types.ExprString(m.Expr) != text {
+				continue
+			}
+			if value, ok := v.copyableValue(m); ok && isString(m.X.Type()) {
+				values = append(values, value)
+			}
+		}
+	}
+	return values
 }
 
 // keptClones returns the calls that clone a string, and whose result may outlive the function.

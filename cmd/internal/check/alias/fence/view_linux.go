@@ -194,6 +194,10 @@ func isFirstCopyOfLoan(origin []byte) bool {
 // isSmallPart reports whether b would keep a much larger object alive.
 func isSmallPart(b []byte) bool {
 	const minFactor, minObjectSize = 8, 4096
-	size, _ := objectSize(unsafe.Pointer(unsafe.SliceData(b)))
+	origin := b // if b is itself a view, such as an unsafe string, the program would hold that view's origin
+	for l := loanAt(spanOf(b).start); l != nil && l.isView(); l = loanAt(spanOf(origin).start) {
+		origin = l.origin
+	}
+	size, _ := objectSize(unsafe.Pointer(unsafe.SliceData(origin)))
 	return size >= minObjectSize && size >= minFactor*uintptr(len(b))
 }
