@@ -23,7 +23,7 @@ import (
 
 // routesCommand counts and times routes.
 type routesCommand struct {
-	Path []string `placeholder:"PATTERN" help:"Routes, such as http, comma separated; * stands for any characters. Default: all."`
+	Path []string `placeholder:"PATTERN" help:"Routes, such as http or http/100kB, comma separated; * stands for any characters. Default: all."`
 	Runs int      `default:"3" placeholder:"N" help:"Runs of each route with each payload size. Default: 3."`
 	Out  string   `default:"out/routes" placeholder:"DIR" help:"Directory for bench.json. Default: out/routes."`
 }

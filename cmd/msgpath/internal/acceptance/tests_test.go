@@ -97,18 +97,16 @@ func TestOnlyChangedPackagesAreTestedAgain(t *testing.T) {
 func TestLongWaitShowsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(testLog)
-		ended := make(chan error)
-		go func() {
-			time.Sleep(20 * time.Second)
-			io.WriteString(log, `{"Action":"pass","Package":"p",`) // a pipe may split a line
-			io.WriteString(log, `"Test":"TestGood"}`+"\n")
-			time.Sleep(20 * time.Second)
-			ended <- nil
-		}()
 		var progress strings.Builder
+		stop := showPassedTests(&progress, log)
+		time.Sleep(20 * time.Second)
+		io.WriteString(log, `{"Action":"pass","Package":"p",`) // a pipe may split a line
+		io.WriteString(log, `"Test":"TestGood"}`+"\n")
+		time.Sleep(20 * time.Second)
+		stop()
 		const want = "msgpath: testing the message path: 0 passed after 15 s\nmsgpath: testing the message path: 1 passed after 30 s\n"
-		if err := waitWithProgress(ended, log, &progress); err != nil || progress.String() != want {
-			t.Errorf("%v, progress:\n%swant:\n%s", err, &progress, want)
+		if progress.String() != want {
+			t.Errorf("progress:\n%swant:\n%s", &progress, want)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"os/signal"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/audit"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/heartbeat"
 )
 
 func main() {
@@ -32,6 +33,7 @@ func main() {
 }
 
 func run(ctx context.Context) (audit.Report, error) {
+	defer heartbeat.Still(os.Stderr, "auditing the routes")()
 	node, err := audit.NodePackages(ctx, ".")
 	if err != nil {
 		return audit.Report{}, err
