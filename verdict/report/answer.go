@@ -42,7 +42,10 @@ type finding struct {
 	Lines []string
 	Links []link // to the cells that show a cause's rise; set by withLinks
 
+	TimeLinks []link // to the cells of the routes' times that show a rise; set by withLinks
+
 	places []diff.Change // the changed counts of a cause
+	times  []diff.Time   // the times or sampled allocations that rose
 }
 
 // ExitCode returns the exit code of the worst verdict on the page. It returns verdict.ExitOK if the page has no
@@ -153,6 +156,7 @@ func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 		case s.Verdict == outcome.VerdictBetter:
 			better = append(better, f)
 		case s.Verdict == outcome.VerdictCostlier:
+			f.times = s.Times
 			rises = append(rises, f)
 		case s.Cause != nil && s.Verdict != outcome.VerdictCheaper:
 			for _, line := range s.Cause.Lines {

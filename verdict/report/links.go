@@ -31,6 +31,9 @@ func (v view) withLinks() view {
 	}
 	if v.Routes != nil {
 		targets.linkRows(v.Routes.Table.Rows)
+		for i, cause := range v.Causes {
+			v.Causes[i].TimeLinks = v.Routes.Times.linkTo(cause.times)
+		}
 	}
 	if v.Waku != nil {
 		targets.linkRows(v.Waku.Rows)

@@ -5,7 +5,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// countCell is a count per message in a countsTable or a totalsTable. The page marks it if it has a rise.
+// countCell is a count per message in a countsTable or a totalsTable, or a figure in a timesTable.
+// The page marks it if it has a rise.
 type countCell struct {
 	Count string
 	Rise  string // such as "+1", or "+100 kB" if only the bytes rose; "" if nothing rose
@@ -42,6 +43,8 @@ func (c countCell) String() string {
 type changeIndex struct {
 	byPlace  map[verdict.Place][]diff.Change
 	bySeries map[verdict.Series][]diff.Change
+
+	risenTimes []diff.Time // the times and sampled allocations that rose
 }
 
 // indexChanges returns the changes of r, which may be nil.
@@ -58,6 +61,9 @@ func indexChanges(r *diff.Result) changeIndex {
 			index.byPlace[c.Place] = append(index.byPlace[c.Place], c)
 			index.bySeries[c.Series] = append(index.bySeries[c.Series], c)
 		}
+	}
+	for _, s := range r.Headline() {
+		index.risenTimes = append(index.risenTimes, s.Times...)
 	}
 	return index
 }

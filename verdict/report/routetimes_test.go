@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
 )
 
 // Only the time of a large message decides, so filter comes before a route with more events or a slower small message.
 func TestTimedRoutesAreRankedByCPUTime(t *testing.T) {
 	p := routesPage(t)
-	if times := newView(p).Routes.Times; times != nil {
+	if times := newView(p).Routes.Times.Rows; times != nil {
 		t.Errorf("routes without samples have the times %v", times)
 	}
 	if text := RouteTimes(p.Run); text != "" {
@@ -26,5 +27,46 @@ func TestTimedRoutesAreRankedByCPUTime(t *testing.T) {
 	if got := strings.Join(strings.Fields(RouteTimes(p.Run)), " "); !strings.Contains(got, want) {
 		t.Errorf("got %s, want it to contain %s", got, want)
 	}
-	wantText(t, p, "CPU time per message, the highest at 100 kB first", "real processes take up to twice as long")
+	wantText(t, p, "CPU time per message, the highest at 100 kB first", "real processes take up to twice as long",
+		"Of the timed routes, filter is the slowest: 2.00 ms of CPU time for a message of 100kB.")
+}
+
+// timedRoute returns a result of msgpath bench routes, with seven runs of the route filter.
+func timedRoute(seconds, allocated float64, work ...string) (r verdict.Record) {
+	series := rankedSeries("filter")
+	for i := range 7 {
+		var run verdict.Record
+		addUntimed(&run, series, "A server pushes a message to a client.", work...)
+		run.Samples = []verdict.Sample{
+			{Series: series, Run: 1, Metric: verdict.CPUTime, Value: seconds * (1 + float64(i-3)/1000)},
+			{Series: series, Run: 1, Metric: verdict.Allocated, Value: allocated},
+		}
+		r.Append(run)
+	}
+	return r
+}
+
+func TestRisenTimesOfRoutesAreMarkedAndLinked(t *testing.T) {
+	const encode = "server filter.push encode"
+	before, after := timedRoute(1e-3, 100e3, encode), timedRoute(2e-3, 400e3, encode, "server filter.push hash")
+	compared := diff.Compare(before, after, diff.Options{})
+	html := string(render(t, WriteHTML, Page{Run: after, Before: &before, Diff: &compared}))
+	_, times, _ := strings.Cut(html, `<table class="times">`)
+	times, belowTimes, _ := strings.Cut(times, "</table>")
+	for _, want := range []string{`id="times-1-1"><mark>2.00 ms (`, `id="times-1-2"><mark>400 kB (`, "<mark>1 ("} {
+		if !strings.Contains(times, want) {
+			t.Errorf("the table of times lacks %s:\n%s", want, times)
+		}
+	}
+	for _, id := range []string{"times-1-1", "times-1-2"} {
+		if !strings.Contains(html, `See the times of <a href="#`+id+`">route filter/100kB</a>`) {
+			t.Errorf("no link leads to %s", id)
+		}
+	}
+	if !strings.HasPrefix(belowTimes, "\n</div>\n<p>"+routeTimesNote) {
+		t.Error("the note on the times does not follow them")
+	}
+	if strings.Contains(html, "msgpath bench routes ranks") {
+		t.Error("the page advises the command that made it")
+	}
 }
