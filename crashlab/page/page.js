@@ -166,7 +166,8 @@ function goTo(step) {
 // advance plays the next step. The page follows the steps only while the reader has the current one in view.
 function advance() {
   const {top, bottom} = currentRow().getBoundingClientRect();
-  const isInView = bottom > 0 && top < innerHeight;
+  const visibleBottom = Math.min(innerHeight, player.getBoundingClientRect().top); // the player covers the rows behind it
+  const isInView = bottom > 0 && top < visibleBottom;
   const isLastStep = isInView ? goTo(at + 1) : reveal(at + 1);
   if (isLastStep) pause();
 }
