@@ -1,0 +1,34 @@
+//go:build msgpathcounters
+
+package routes
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
+)
+
+func TestManualProfilesARoute(t *testing.T) {
+	testutil.Slow(t)
+	const repository = "../../../.."
+	page, err := os.ReadFile(filepath.Join(repository, "docs/performance.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := regexp.MustCompile("(?s)### The profile of a route\n.*?```sh\n(.*?)```").FindSubmatch(page)
+	if block == nil {
+		t.Fatal("the manual has no commands that profile a route")
+	}
+	commands := exec.CommandContext(t.Context(), "sh", "-ec", string(block[1]))
+	commands.Dir = repository
+	commands.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
+	output, err := commands.CombinedOutput()
+	const want = `(?s)Type: cpu\n.*/msgpath/.*Type: alloc_space\n.*/msgpath/`
+	if err != nil || !regexp.MustCompile(want).Match(output) {
+		t.Errorf("%v, want both profiles with msgpath's functions:\n%s", err, output)
+	}
+}
