@@ -79,7 +79,7 @@ func TestStore(t *testing.T) {
 			if a == server {
 				a.get(path+query).has(500, want)
 			} else {
-				a.get(path+query).has(200, `"statusCode":300`, want, `"messages":[]`)
+				a.get(path+query).has(502, want) // a 200 without a cursor would look like the last page
 			}
 		}
 	}
