@@ -58,7 +58,7 @@ func TestStore(t *testing.T) {
 			"startTime=-1&endTime=0&pageSize=2":           "[1 2]",
 			"contentTopics=t0,t2&endTime=6":               "[1 3 4 6]",
 			"ascending=false&endTime=9&pageSize=2":        "[8 9]",
-			"ascending=no&endTime=9&pageSize=2":           "[8 9]",
+			"ascending=True&endTime=9&pageSize=2":         "[1 2]",
 			"pubsubTopic=/waku/2/rs/3/1":                  "[]",
 			"pubsubTopic=/waku/2/rs/3/0&endTime=1&cursor": "[1]",
 		} {
@@ -84,7 +84,7 @@ func TestStore(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"includeData=perhaps": "includeData", "pageSize=-1": "pageSize", "startTime=1.5": "startTime", "endTime=now": "endTime",
+		"ascending=no": "ascending", "includeData=perhaps": "includeData", "pageSize=-1": "pageSize", "startTime=1.5": "startTime", "endTime=now": "endTime",
 		"hashes=0x0102": "invalid hash length", "cursor=xyz": "cursor", "peerAddr=/ip4/127.0.0.1/tcp/1": "/p2p/ID", "contentTopics=%zz": "escape",
 	} {
 		server.get("/store/v3/messages?"+query).has(400, want)
