@@ -41,7 +41,7 @@ func (s *Server) connectedServers(p protocol.ID, topics ...string) []peer.ID {
 				rank[id] += 2
 			}
 		}
-		if _, static := s.staticPeers.Load(id); !static {
+		if !s.isStatic(id) {
 			rank[id]++
 		}
 	}
@@ -54,6 +54,11 @@ func (s *Server) connectedServers(p protocol.ID, topics ...string) []peer.ID {
 func (s *Server) supports(id peer.ID, p protocol.ID) bool {
 	has, _ := s.node.Host().Peerstore().SupportsProtocols(id, p) // an error means none
 	return len(has) > 0
+}
+
+func (s *Server) isStatic(id peer.ID) bool {
+	_, ok := s.staticPeers.Load(id)
+	return ok
 }
 
 func (s *Server) listStaticPeers() (peers []peer.AddrInfo) {
