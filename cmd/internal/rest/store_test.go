@@ -84,7 +84,8 @@ func TestStore(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"ascending=no": "ascending", "includeData=perhaps": "includeData", "pageSize=-1": "pageSize", "startTime=1.5": "startTime", "endTime=now": "endTime",
+		"ascending=no": "ascending", "includeData=perhaps": "includeData",
+		"pageSize=-1": "pageSize", "startTime=1.5": "startTime", "endTime=now": "endTime",
 		"hashes=0x0102": "invalid hash length", "cursor=xyz": "cursor", "peerAddr=/ip4/127.0.0.1/tcp/1": "/p2p/ID", "contentTopics=%zz": "escape",
 	} {
 		server.get("/store/v3/messages?"+query).has(400, want)
