@@ -58,7 +58,7 @@ func (v *version) valuesWithText(text string, first, end int) (values []Value) {
 			if line := v.lineOf(m); line < first || line >= end || types.ExprString(m.Expr) != text {
 				continue
 			}
-			if value, ok := v.copyableValue(m); ok && isString(m.X.Type()) {
+			if value, ok := v.copyableValue(m); ok && isString(m.X.Type()) && !slices.Contains(values, value) {
 				values = append(values, value)
 			}
 		}
