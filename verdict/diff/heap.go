@@ -24,12 +24,25 @@ func (r *Result) addHeapGrowths(growths []verdict.HeapGrowth) {
 	}
 }
 
+// noteAcceptedHeapRises adds a note for each of accepted with which the live heap rose. The reason for accepting the
+// line may be older than the rise.
+func (r *Result) noteAcceptedHeapRises(accepted []verdict.AliasCopy) {
+	for _, c := range accepted {
+		if c.HeapRise.Bytes > 0 {
+			r.Notes = append(r.Notes, fmt.Sprintf("%s %s, and %s", c.Line.At, findingClause(c), describeHeapRise(c.HeapRise)))
+		}
+	}
+}
+
+func describeHeapRise(rise verdict.HeapRise) string {
+	return fmt.Sprintf("the live heap of %s rose by about %s in all", rise.Benchmark, verdict.FormatValue("B/op", rise.Bytes))
+}
+
 // pinningSentence says whether the bytes of c keep a large buffer alive. It is empty or ends with a space.
 func pinningSentence(c verdict.AliasCopy) string {
-	switch rise := c.HeapRise; {
-	case rise.Bytes > 0:
-		return fmt.Sprintf("These bytes keep large buffers alive: the live heap of %s rose by about %s in all. ",
-			rise.Benchmark, verdict.FormatValue("B/op", rise.Bytes))
+	switch {
+	case c.HeapRise.Bytes > 0:
+		return "These bytes keep large buffers alive: " + describeHeapRise(c.HeapRise) + ". "
 	case c.MayPin:
 		return "These bytes are a small part of a large buffer, and whoever keeps them keeps all of it alive. "
 	}
