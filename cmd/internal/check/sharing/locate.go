@@ -74,11 +74,7 @@ func (x *comparison) findingLine(steps []ssa.Instruction) int {
 // valuesToCopy returns the expression to copy so that the sink of m has its own bytes again, or nil if there is none.
 func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 	var nearest []Value
-	isInEarlierIteration := false
 	for _, step := range steps {
-		if phi, ok := step.(*ssa.Phi); ok && m.kind() == stale && m.graph.dominates(phi, m.cause) {
-			isInEarlierIteration = isLent(m.bytes())
-		}
 		mention, ok := step.(*ssa.DebugRef)
 		if !ok || !slices.Contains(m.graph.pointsTo(mention.X), m.bytes()) {
 			continue
@@ -91,6 +87,7 @@ func (x *comparison) valuesToCopy(m match, steps []ssa.Instruction) []Value {
 		isOnNewLine := x.IsNew(x.after.lineOf(mention))
 		switch {
 		case m.kind() == stale: // the copy must be made before the refill
+			isInEarlierIteration := isLent(m.bytes()) && !m.graph.dominates(mention, m.at())
 			if m.graph.dominates(mention, m.cause) || isInEarlierIteration {
 				return found
 			}
