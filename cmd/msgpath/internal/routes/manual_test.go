@@ -27,8 +27,9 @@ func TestManualProfilesARoute(t *testing.T) {
 	commands.Dir = repository
 	commands.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	output, err := commands.CombinedOutput()
-	const want = `(?s)Type: cpu\n.*/msgpath/.*Type: alloc_space\n.*/msgpath/`
+	// Which functions lead the CPU profile depends on the processor, but the route's frames are its largest allocations.
+	const want = `(?s)Type: cpu\n.*Showing top 20 nodes .*Type: alloc_space\n.*/msgpath/internal/p2p/wire\.`
 	if err != nil || !regexp.MustCompile(want).Match(output) {
-		t.Errorf("%v, want both profiles with msgpath's functions:\n%s", err, output)
+		t.Errorf("%v, want a CPU profile, and a memory profile with the route's frames:\n%s", err, output)
 	}
 }
