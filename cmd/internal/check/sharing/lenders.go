@@ -8,8 +8,8 @@ import (
 )
 
 // This file handles the lenders of the standard library: readers whose results are valid only until their next call.
-// Those of bufio and bytes are not listed, because the search follows their code. Following these too would ask about
-// their scratch buffers, and about an input that is parsed in place.
+// The readers of bufio and bytes are not listed, because the search follows their code. Following the listed readers
+// too would ask about their scratch buffers, and about an input that is parsed in place.
 
 // lenderCalls says what each call does to the lent bytes of its first argument. A call that refills them also hands
 // them out, in each result that is a slice or an interface, and in each sql.RawBytes that it is given.
