@@ -150,11 +150,14 @@ func checkRunCounts(node int, c runCounts) error {
 	if c.repeated > 0 {
 		errs = append(errs, problemf(node, "gave its application %d messages a second time", c.repeated))
 	}
+	if c.archive.Failed > 0 { // no fault of a plan is permanent, or lasts into a stop
+		errs = append(errs, problemf(node, "dropped %d messages that its archive had accepted", c.archive.Failed))
+	}
 	var unstored uint64
 	for _, s := range c.relay {
 		unstored += s.Causes[relay.DropStore]
 	}
-	if explained := c.archive.Failed + c.sync.Failed + uint64(c.late); unstored > explained {
+	if explained := c.sync.Failed + uint64(c.late); unstored > explained {
 		errs = append(errs, problemf(node, "did not store %d messages, of which only %d came late or met a failure", unstored, explained))
 	}
 	if c.sync.Refused > 0 {

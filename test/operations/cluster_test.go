@@ -110,7 +110,7 @@ func (c *cluster) newMember(i int) (*member, error) {
 // archive is wrapped in an unreliableArchive.
 func (c *cluster) newFile(m *member) {
 	m.file = c.newFileName()
-	if !slices.ContainsFunc(c.steps, func(s step) bool { return s.node == m.index && (s.op == opBlock || s.op == opFail) }) {
+	if !slices.ContainsFunc(c.steps, func(s step) bool { return s.node == m.index && s.op.isSimulatedOutage() }) {
 		m.options.Archive = "sqlite:" + m.file
 		return
 	}

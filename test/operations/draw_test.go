@@ -256,7 +256,7 @@ func (d *planGenerator) addLinkFault(op operation, links []link, l link) {
 func (d *planGenerator) addOutage() {
 	n, op := d.nodeWhere(func(n int) bool { return d.nodes[n].postgres }), opPostgres
 	if n == noNode {
-		n, op = d.anyNode(), pick(d, []operation{opBlock, opBlock, opFail})
+		n, op = d.anyNode(), pick(d, []operation{opFailInserts, opBlock, opFail})
 	}
 	if !d.oneIn(4) {
 		d.nodes[n].window = shortWindow

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 }
 
 // regularSeeds run with the slow tests.
-var regularSeeds = []uint64{2, 5, 20, 41, 157, treesSeed}
+var regularSeeds = []uint64{2, 5, 20, 41, 48, 157, treesSeed}
 
 // treesSeed gives a mesh. Its nodes use the routing "trees" unless MSGPATH_OPERATIONS_ROUTING is set.
 const treesSeed = 26

@@ -15,13 +15,13 @@ var errOutage = errors.New("the database is away")
 type outage struct {
 	mu    sync.Mutex
 	ended chan struct{} // closed when the outage ends; nil if there is none
-	fails bool          // calls fail at once; otherwise they wait
+	op    operation     // opBlock, opFail or opFailInserts
 }
 
-func (o *outage) begin(fails bool) (end func()) {
+func (o *outage) begin(op operation) (end func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.ended, o.fails = make(chan struct{}), fails
+	o.ended, o.op = make(chan struct{}), op
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -31,14 +31,14 @@ func (o *outage) begin(fails bool) (end func()) {
 }
 
 // admit returns nil when a call may go on to the database.
-func (o *outage) admit(ctx context.Context) error {
+func (o *outage) admit(ctx context.Context, isInsert bool) error {
 	o.mu.Lock()
-	ended, fails := o.ended, o.fails
+	ended, op := o.ended, o.op
 	o.mu.Unlock()
 	switch {
-	case ended == nil:
+	case ended == nil, op == opFailInserts && !isInsert:
 		return nil
-	case fails:
+	case op != opBlock:
 		return errOutage
 	}
 	select {
@@ -56,14 +56,14 @@ type unreliableArchive struct {
 }
 
 func (u unreliableArchive) Insert(ctx context.Context, rows []archive.Row) ([]bool, error) {
-	if err := u.outage.admit(ctx); err != nil {
+	if err := u.outage.admit(ctx, true); err != nil {
 		return nil, err
 	}
 	return u.Database.Insert(ctx, rows)
 }
 
 func (u unreliableArchive) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
-	if err := u.outage.admit(ctx); err != nil {
+	if err := u.outage.admit(ctx, false); err != nil {
 		return nil, err
 	}
 	return u.Database.Select(ctx, s)

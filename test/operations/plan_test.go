@@ -56,6 +56,7 @@ const (
 	opSplitRestart    operation = "partition with a restart"
 	opBlock           operation = "database outage, calls block"
 	opFail            operation = "database outage, calls fail"
+	opFailInserts     operation = "database outage, only inserts fail"
 	opPostgres        operation = "database outage, PostgreSQL stops"
 	opBackup          operation = "backup"
 	opRestore         operation = "restore from the backup"
@@ -64,7 +65,12 @@ const (
 
 var operations = []operation{
 	opBurst, opFlood, opOverload, opSettle, opRestart, opComeback, opComebackTimeout, opStall, opSilence, opTimeout,
-	opPartition, opSplitRestart, opBlock, opFail, opPostgres, opBackup, opRestore, opWipe,
+	opPartition, opSplitRestart, opBlock, opFail, opFailInserts, opPostgres, opBackup, opRestore, opWipe,
+}
+
+// isSimulatedOutage reports whether op needs an unreliableArchive.
+func (op operation) isSimulatedOutage() bool {
+	return op == opBlock || op == opFail || op == opFailInserts
 }
 
 // A step is one operation. It is over, and its fault healed, before the next one begins.

@@ -59,7 +59,7 @@ func (c *cluster) runStep(ctx context.Context, s step) error {
 		return c.whilePublishing(s, func() error { return c.restart(s) })
 	case opComeback, opComebackTimeout:
 		return c.comeBack(s)
-	case opBlock, opFail, opPostgres:
+	case opBlock, opFail, opFailInserts, opPostgres:
 		return c.loseDatabase(ctx, s)
 	case opBackup:
 		return c.whilePublishing(s, func() error { return c.backUp(ctx, c.members[s.node]) })
@@ -199,7 +199,7 @@ func (c *cluster) comeBack(s step) error {
 }
 
 // loseDatabase sends a burst to a node while its database is unavailable. The burst fits into the
-// node's queues, so gossip must lose nothing.
+// node's queues, so neither gossip nor the archive may lose anything.
 func (c *cluster) loseDatabase(ctx context.Context, s step) error {
 	var end func() error
 	if s.op == opPostgres {
@@ -208,7 +208,7 @@ func (c *cluster) loseDatabase(ctx context.Context, s step) error {
 		}
 		end = func() error { return c.server.Start(ctx) }
 	} else {
-		endOutage := c.members[s.node].outage.begin(s.op == opFail)
+		endOutage := c.members[s.node].outage.begin(s.op)
 		end = func() error { endOutage(); return nil }
 	}
 	ended := make(chan error, 1)
