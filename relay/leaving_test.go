@@ -104,6 +104,37 @@ func sendAcrossEnding(t *testing.T, network Network, hasPeer bool, send way, end
 	}
 }
 
+// Without a peer, Submit itself waits for the store. That wait must end, and must leave the message free for a retry.
+func TestSubmitWithoutPeersTimesOutOnStalledStore(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		var n *node
+		var storeCtx context.Context
+		stall := time.After(time.Hour)
+		n = start(t, Options{Store: func(ctx context.Context, env *message.Envelope) error {
+			select {
+			case <-stall:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+			storeCtx = ctx
+			n.Stored(ctx, env, nil)
+			return nil
+		}})
+		submit := func(want error) {
+			if _, err := n.Submit(t.Context(), n.Wrap(topicA, encode(t, sample(0, 8)))); !errors.Is(err, want) {
+				t.Fatalf("got %v, want %v", err, want)
+			}
+		}
+		submit(ErrBusy)
+		time.Sleep(time.Hour)
+		submit(ErrNoPeers)
+		time.Sleep(time.Minute)
+		if got := len(n.delivered()); got != 1 || storeCtx.Err() != nil {
+			t.Errorf("%d delivered, want 1; the context that the store has kept: %v", got, storeCtx.Err())
+		}
+	})
+}
+
 // ErrNoPeers says that this node has the message, so Submit must not return it if the store refuses the message, as a
 // stopping archive does. A retry then gets another chance.
 func TestSubmitWithoutPeersReturnsRefusalOfStore(t *testing.T) {
