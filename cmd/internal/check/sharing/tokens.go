@@ -6,13 +6,9 @@ import (
 	"go/types"
 )
 
-// Tokens maps a file name to the positions of the calls of (*bufio.Scanner).Bytes in that file. The name comes from
-// package bufio, which calls the result of Bytes a token; it has nothing to do with Go's lexical tokens. Each [Value]
-// is the range of byte offsets that one call expression covers.
-//
-// Package alias, which instruments these calls for its test runs, needs the list because it has no type information.
-// It cannot tell them from the calls of other methods named Bytes.
-type Tokens map[string][]Value
+// This file lists the calls of (*bufio.Scanner).Bytes, whose result package bufio calls a token. Package alias, which
+// instruments these calls for its test runs, needs the list because it has no type information. It cannot tell them
+// from the calls of other methods named Bytes.
 
 // addScannerBytesCalls sets r.Tokens to the calls of Scanner.Bytes in the searched packages of the working tree. For
 // each package that has such a call, it also adds the calls in the base's version of the package to r.BaseTokens.
@@ -20,7 +16,7 @@ type Tokens map[string][]Value
 // Package alias needs both lists to recognize a bug that the base already had. With the calls instrumented in both
 // versions, it reports such a bug at the same call in each.
 func (p *program) addScannerBytesCalls(ctx context.Context, r *Result) {
-	r.Tokens, r.BaseTokens = make(Tokens), make(Tokens)
+	r.Tokens, r.BaseTokens = make(Expressions), make(Expressions)
 	for _, changed := range p.change.Packages {
 		head := p.loaded[packageID{p.change.Head, changed.ImportPath}]
 		former := changed.Former.Package
@@ -33,7 +29,7 @@ func (p *program) addScannerBytesCalls(ctx context.Context, r *Result) {
 
 // collectScannerBytesCalls adds the calls of Scanner.Bytes in the package u to into, and reports whether it found any.
 // u may be nil.
-func (p *program) collectScannerBytesCalls(u *unit, into Tokens) (found bool) {
+func (p *program) collectScannerBytesCalls(u *unit, into Expressions) (found bool) {
 	if u == nil || u.info == nil {
 		return false
 	}
