@@ -59,8 +59,7 @@ func IsKnownFromPut(use verdict.AliasUse) bool {
 }
 
 // NewUses returns the uses of invalid bytes in after that are not in before. certain has those that the change has
-// introduced. doubtful has those that the base may have too, because some of its tests did not run or because the use
-// shows only in some runs.
+// introduced. doubtful has those that the base may have too, because the use shows only in some runs.
 //
 // A use of bytes that the base copied is always new. Any other use is old if the base has one whose bytes were borrowed
 // and released in the same way and at the same lines. The lines that use the bytes may differ, because only the first
@@ -71,15 +70,14 @@ func IsKnownFromPut(use verdict.AliasUse) bool {
 // decide whether the base must run.
 func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasUse) {
 	for _, use := range after.Uses {
-		isChanged := use.Changed.At != ""
 		isSame := func(old verdict.AliasUse) bool { return isSameUse(old, use) }
 		switch {
 		case EndingOf(use) == EndShared:
 		case LoanOf(use) != LoanUncopied && slices.ContainsFunc(before.Uses, isSame):
-		case !use.Sporadic && (isChanged || !slices.Contains(before.PartialPackages, use.TestedPackage)):
-			certain = append(certain, use)
-		default:
+		case use.Sporadic:
 			doubtful = append(doubtful, use)
+		default:
+			certain = append(certain, use)
 		}
 	}
 	return certain, doubtful
