@@ -112,7 +112,7 @@ type RemovedCopies struct {
 // the copy is still reported.
 func GroupCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (groups RemovedCopies) {
 	for _, c := range copies {
-		copyUses := usesOf(c, uses)
+		copyUses := UsesOfCopy(c, uses)
 		switch {
 		case slices.ContainsFunc(copyUses, func(use verdict.AliasUse) bool { return use.Accepted == "" }):
 			groups.Unsafe = append(groups.Unsafe, c)
@@ -129,9 +129,9 @@ func GroupCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (groups Re
 	return groups
 }
 
-// usesOf returns the uses whose Lent or Changed line is the line of the removed copy c. If c has the state CopyInvalid,
-// any line of c's function matches, because a call stack may name another line of the same statement.
-func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (found []verdict.AliasUse) {
+// UsesOfCopy returns the uses whose Lent or Changed line is the line of the removed copy c. If c has the state
+// CopyInvalid, any line of c's function matches, because a call stack may name another line of the same statement.
+func UsesOfCopy(c verdict.AliasCopy, uses []verdict.AliasUse) (found []verdict.AliasUse) {
 	isCopy := func(line verdict.CodeLine) bool {
 		return line.At == c.Line.At || c.State == verdict.CopyInvalid && line.Function != "" && line.Function == c.Line.Function
 	}
