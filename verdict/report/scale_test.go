@@ -19,7 +19,7 @@ var shapes = []struct {
 	{"scenarios", func(id string) (verdict.Series, string, string) {
 		return verdict.Series{Scenario: id, Path: "p"}, "-", "time/op"
 	}},
-	{"routes", func(id string) (verdict.Series, string, string) { return rankedSeries(id), id, "time/op" }},
+	{"routes", func(id string) (verdict.Series, string, string) { return largeSeries(id), id, "time/op" }},
 	{"disjoint", func(id string) (verdict.Series, string, string) { return verdict.Series{Scenario: id}, id, id + "/op" }},
 }
 
