@@ -8,6 +8,7 @@ const panels = $(".panels"), main = $(".panel"), player = $(".player"), slider =
 const sets = Object.fromEntries($$("fieldset").map(set => [set.className, set]));
 let chosen = 0, pinned = null; // runs
 let at = null, timer = 0; // the last step that is shown; null: all are
+let followedY = null; // scrollY after the page last scrolled to a step; null once the reader has scrolled
 
 const answer = run => Answers[Runs[run][4]];
 const picked = set => $("input:checked", set);
@@ -153,22 +154,21 @@ function reveal(step) {
   return at === last;
 }
 
-// currentRow returns the row of the chosen run's last revealed step.
-const currentRow = () => $("tr.at", main);
-
 // goTo reveals a step and scrolls to it. It returns whether that step is the last.
 function goTo(step) {
   const isLastStep = reveal(step);
-  currentRow().scrollIntoView({block: "nearest"});
+  $("tr.at", main).scrollIntoView({block: "nearest"});
+  followedY = scrollY;
   return isLastStep;
 }
 
-// advance plays the next step. The page follows the steps only while the reader has the current one in view.
+function stopFollowing() {
+  followedY = null;
+}
+
+// advance plays the next step. The page follows the steps unless the reader has scrolled since Play.
 function advance() {
-  const {top, bottom} = currentRow().getBoundingClientRect();
-  const visibleBottom = Math.min(innerHeight, player.getBoundingClientRect().top); // the player covers the rows behind it
-  const isInView = bottom > 0 && top < visibleBottom;
-  const isLastStep = isInView ? goTo(at + 1) : reveal(at + 1);
+  const isLastStep = scrollY === followedY ? goTo(at + 1) : reveal(at + 1);
   if (isLastStep) pause();
 }
 
@@ -259,6 +259,22 @@ $(".compare").addEventListener("click", () => {
   if (pinned === null) panels.lastElementChild.remove();
   else panels.append(main.cloneNode(true));
   update();
+});
+
+// The page stops following the steps when the reader scrolls. A scroll event shows that, by whatever means, unless the
+// page is at its top already and cannot move. The other listeners are for that case.
+const scrollKeys = ["ArrowUp", "ArrowDown", "PageUp", "PageDown", "Home", "End"];
+addEventListener("scroll", () => {
+  if (scrollY !== followedY) stopFollowing();
+});
+addEventListener("wheel", stopFollowing, {passive: true});
+addEventListener("touchmove", stopFollowing, {passive: true});
+addEventListener("keydown", ({key}) => {
+  if (scrollKeys.includes(key)) stopFollowing();
+});
+addEventListener("pointerdown", ({clientX}) => {
+  const isOnScrollBar = clientX >= document.documentElement.clientWidth;
+  if (isOnScrollBar) stopFollowing();
 });
 
 // The arrow keys move between the places of the map, which are one stop for the tab key.
