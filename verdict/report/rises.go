@@ -11,6 +11,7 @@ type countCell struct {
 	Count string
 	Rise  string // such as "+1", or "+100 kB" if only the bytes rose; "" if nothing rose
 	ID    string // "" unless a link leads to the cell
+	Label string // replaces the column's heading on a phone, where the cell stands below its row; usually ""
 }
 
 // newCountCell returns the cell of a count, given the changes at all places that the count adds up. The cell has a rise
@@ -31,6 +32,8 @@ func newCountCell(count string, changes []diff.Change) countCell {
 	}
 	return cell
 }
+
+func (c countCell) isLinked() bool { return c.ID != "" }
 
 func (c countCell) String() string {
 	if c.Rise == "" {
