@@ -3,12 +3,14 @@ package relay
 import (
 	"bytes"
 	"encoding/binary"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 )
@@ -97,6 +99,32 @@ func TestOriginalsBound(t *testing.T) {
 			t.Errorf("buffers of %d bytes: the cache held up to %d, with a bound of %d", size, most, maxOriginalsBytes)
 		}
 	}
+}
+
+// No route sends enough to fill the cache, so the benchmark relies on this test.
+func TestFullOriginalsReleaseTheirOldestMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // no time passes, so only the size causes a rotation
+		const size = 1 << 20
+		c := newOriginals()
+		add := func(number int) weak.Pointer[byte] {
+			data := binary.LittleEndian.AppendUint64(make([]byte, 0, size), uint64(number))
+			c.intern(topicA, data, func(data []byte) []byte { return data })
+			return weak.Make(&data[0])
+		}
+		oldest := add(0)
+		var newest weak.Pointer[byte]
+		for i := range maxOriginalsBytes / size {
+			newest = add(i + 1)
+		}
+		runtime.GC()
+		if oldest.Value() != nil {
+			t.Error("a message stays in memory after the cache has dropped it")
+		}
+		if newest.Value() == nil {
+			t.Error("the cache has dropped its newest message")
+		}
+		runtime.KeepAlive(c)
+	})
 }
 
 // A cache that is not full keeps a message for at least one rotationInterval. An idle cache is empty after two.
