@@ -161,3 +161,36 @@ func TestDiskErrorDuringMigration(t *testing.T) {
 		}
 	}
 }
+
+// SQLite gives the same error for a failed read as for a malformed row, which the migration drops.
+func TestFailedReadsRollBackMigration(t *testing.T) {
+	const versionSQL = "SELECT max(version_id) FROM goose_db_version"
+	rolledBack := 0
+	for _, count := range []int{1, 3} {
+		for n := 1; ; n++ {
+			disk := diskWithOldArchive(t)
+			d := archiveOn(disk)
+			before := d.dump(t)
+			disk.Fail(powerloss.FailedReads(count), n)
+			err := d.openAndClose(t.Context(), false)
+			if !disk.Failed() {
+				must(t, err)
+				break
+			}
+			disk.Fail(powerloss.Fault{}, 0) // the disk works again
+			if err != nil && strings.Contains(err.Error(), "migrate from version 4") && d.query(t, versionSQL) == "4\n" {
+				rolledBack++
+				if d.dump(t) != before {
+					t.Fatalf("%d failed reads from number %d have changed the tables: %v", count, n, err)
+				}
+			}
+			if err := checkAnswers(t.Context(), sqlite4, d); err != nil {
+				t.Fatalf("after %d failed reads from number %d: %v", count, n, err)
+			}
+			disk.Close()
+		}
+	}
+	if rolledBack == 0 {
+		t.Error("no read has failed inside the migration")
+	}
+}

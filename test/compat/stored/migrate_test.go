@@ -158,14 +158,21 @@ func TestMigrateSegments(t *testing.T) {
 
 // A record that SQLite cannot decode does not keep the other messages from migrating.
 func TestMigrateUnreadableRecord(t *testing.T) {
-	d := copyFixture(t, sqlite4)
-	d.exec(t, "VACUUM") // removes stale copies of records
-	data := readFile(t, string(d))
 	const hashType, topicType = 12 + 2*32, 13 + 2*14 // serial types in a record's header
-	at := bytes.LastIndex(data, []byte{hashType, topicType})
-	data[at+1] += 2 // the columns no longer add up to the record's length
-	must(t, os.WriteFile(string(d), data, 0o600))
-	must(t, checkSize(t.Context(), d.backend(t), fixtureMessages-1))
+	// Each change makes the columns no longer add up to the record's length.
+	for name, damage := range map[string]func(header []byte){
+		"topic":    func(header []byte) { header[3] += 2 },
+		"checksum": func(header []byte) { header[header[0]-2] = hashType }, // a column after the payload
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := copyFixture(t, sqlite4)
+			d.exec(t, "VACUUM") // removes stale copies of records
+			data := readFile(t, string(d))
+			damage(data[bytes.LastIndex(data, []byte{hashType, topicType})-2:])
+			must(t, os.WriteFile(string(d), data, 0o600))
+			must(t, checkSize(t.Context(), d.backend(t), fixtureMessages-1))
+		})
+	}
 }
 
 func TestMigrationKeepsOperatorChanges(t *testing.T) {
