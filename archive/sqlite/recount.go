@@ -34,15 +34,14 @@ func (d *Database) Recount(ctx context.Context) error {
 
 // recount corrects the totals in the table segments if another program has deleted or added rows. It reads the rows
 // without the write lock, so inserts go on. The next Delete or Open removes the files of segments that became empty.
+//
+// Every error is returned, although it makes the retention wait: with wrong totals that would delete intact messages.
 func (d *Database) recount(ctx context.Context) error {
 	var corrections []segmentChange
 	err := d.runInterruptible(ctx, func(ctx context.Context) (err error) {
 		corrections, err = d.findCorrections(ctx)
 		return err
 	})
-	if isCorrupt(err) { // an error would stop the pruning of old messages; deleteDamaged will recount
-		return nil
-	}
 	if err != nil || len(corrections) == 0 {
 		return err
 	}
