@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/libp2p/go-libp2p"
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/archive"
@@ -47,7 +48,13 @@ func run(t *testing.T, o Options) *running {
 // runNode runs n until the test ends. Run must then return nil, unless the test has taken its result with wait.
 func runNode(t *testing.T, n *Node) *running {
 	t.Helper()
-	ctx := hostoption.With(context.Background(), p2ptest.Transport(t))
+	return runNodeOn(t, n, p2ptest.Transport(t))
+}
+
+// runNodeOn is runNode with an option that replaces the transports of n's host.
+func runNodeOn(t *testing.T, n *Node, transports libp2p.Option) *running {
+	t.Helper()
+	ctx := hostoption.With(context.Background(), transports)
 	r := &running{Node: n, ended: make(chan error, 1)}
 	go func() { r.ended <- n.Run(ctx); close(r.ended) }()
 	t.Cleanup(func() { r.stop(t) })
