@@ -52,8 +52,8 @@ func TestCheckArchives(t *testing.T) {
 }
 
 func TestCheckKept(t *testing.T) {
-	wantProblem(t, "grown", checkKept(1, testAcknowledged, set("ab"), set("abc")), "")
-	wantProblem(t, "shrunk", checkKept(1, testAcknowledged, set("ac"), set("ab")), "n1 started without 1 messages: 1 of second")
+	wantProblem(t, "grown", checkKept(1, "started", testAcknowledged, set("ab"), set("abc")), "")
+	wantProblem(t, "shrunk", checkKept(1, "started", testAcknowledged, set("ac"), set("ab")), "n1 started without 1 messages: 1 of second")
 }
 
 func TestCheckGossip(t *testing.T) {
@@ -101,6 +101,7 @@ func TestCheckRun(t *testing.T) {
 		{"delivered twice", runCounts{repeated: 1}, "a second time"},
 		{"late or failed in sync", runCounts{relay: unstored, late: 2, sync: p2p.Stats{Failed: 1}}, ""},
 		{"failed insert", runCounts{archive: archive.Stats{Failed: 1}}, "dropped 1 messages that its archive had accepted"},
+		{"failed read", runCounts{archive: archive.Stats{Damaged: 2}}, "deleted 2 intact messages"},
 		{"aged in the queue", runCounts{relay: unstored, late: 2}, "did not store 3 messages"},
 		{"fetched another topic", runCounts{sync: p2p.Stats{Refused: 7}}, "fetched 7 messages"},
 		{"accused a peer", runCounts{sync: faulted}, "accused honest peers"},

@@ -56,11 +56,11 @@ func checkArchives(p plan, acknowledged map[message.Hash]origin, survived hashes
 	return compared, errors.Join(errs...)
 }
 
-// checkKept requires that a restarted node's archive still holds what the archive, or its backup, held before.
-func checkKept(node int, acknowledged map[message.Hash]origin, before, after hashes) error {
+// checkKept requires that after has all the messages of before. The problem begins with verb, such as "started".
+func checkKept(node int, verb string, acknowledged map[message.Hash]origin, before, after hashes) error {
 	lost := slices.DeleteFunc(slices.Collect(maps.Keys(before)), func(h message.Hash) bool { return after[h] })
 	if len(lost) > 0 {
-		return problemf(node, "started without %s", describe(lost, acknowledged))
+		return problemf(node, "%s without %s", verb, describe(lost, acknowledged))
 	}
 	return nil
 }
@@ -152,6 +152,9 @@ func checkRunCounts(node int, c runCounts) error {
 	}
 	if c.archive.Failed > 0 { // no fault of a plan is permanent, or lasts into a stop
 		errs = append(errs, problemf(node, "dropped %d messages that its archive had accepted", c.archive.Failed))
+	}
+	if c.archive.Damaged > 0 { // no fault of a plan changes a stored byte
+		errs = append(errs, problemf(node, "deleted %d intact messages as damaged", c.archive.Damaged))
 	}
 	var unstored uint64
 	for _, s := range c.relay {

@@ -18,6 +18,7 @@ import (
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/internal/testutil/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/powerloss"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/storesync/p2p"
@@ -63,7 +64,7 @@ func newCluster(t testing.TB, p plan) (*cluster, error) {
 		if n.postgres {
 			c.server = postgrestest.Start(t)
 		}
-		m, err := c.newMember(i)
+		m, err := c.newMember(t, i)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +81,7 @@ func newCluster(t testing.TB, p plan) (*cluster, error) {
 }
 
 // newMember returns a node with the defaults of relaynode.
-func (c *cluster) newMember(i int) (*member, error) {
+func (c *cluster) newMember(t testing.TB, i int) (*member, error) {
 	key, _, err := crypto.GenerateEd25519Key(strings.NewReader(fmt.Sprintf("%020d%012d", c.seed, i)))
 	if err != nil {
 		return nil, err
@@ -97,6 +98,9 @@ func (c *cluster) newMember(i int) (*member, error) {
 	for _, topic := range n.topics {
 		m.options.Relay.Topics = append(m.options.Relay.Topics, topicName(topic))
 	}
+	if slices.ContainsFunc(c.steps, func(s step) bool { return s.node == i && s.op == opFailReads }) {
+		m.disk = powerloss.New(t)
+	}
 	if n.postgres {
 		m.options.Archive = c.server.URL()
 	} else {
@@ -110,6 +114,9 @@ func (c *cluster) newMember(i int) (*member, error) {
 // archive is wrapped in an unreliableArchive.
 func (c *cluster) newFile(m *member) {
 	m.file = c.newFileName()
+	if m.disk != nil {
+		m.file = filepath.Join(m.disk.Dir, filepath.Base(m.file))
+	}
 	if !slices.ContainsFunc(c.steps, func(s step) bool { return s.node == m.index && s.op.isSimulatedOutage() }) {
 		m.options.Archive = "sqlite:" + m.file
 		return

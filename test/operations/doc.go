@@ -2,7 +2,8 @@
 //
 // A random seed determines a test plan: 3 to 12 nodes in a line, a star or a mesh, their topics, old messages in some
 // archives, and a schedule of events. The events are bursts of messages, overloads, restarts, silent connections,
-// partitions, database outages, backups and restores. A silent connection stops carrying bytes without being closed.
+// partitions, database outages, failing reads of the disk, backups and restores. A silent connection stops carrying
+// bytes without being closed.
 // In an outage PostgreSQL stops, or a database's calls block, or they fail, or only its inserts fail, as on a full disk.
 // The nodes are real, run in the test's process, and dial each other through proxies on loopback. In two plans out of
 // three, some links have a delay of up to 150 ms and carry 5 to 100 Mbit/s.
@@ -36,11 +37,15 @@
 // The accepted messages must arrive, and no archive may hold a refused one. Both ends of a silent connection must close
 // it by themselves, and log a warning.
 //
+// While some reads of a SQLite archive fail, each query must fail or return all that the archive held before. Afterwards
+// the archive must still hold those messages.
+//
 // When a node stops, its counts since its start are checked:
 //
 //   - The application got no message twice.
 //   - The relay counted every message that it took in as delivered, already known, rejected or dropped.
 //   - The archive refused no message that arrived within the ArchiveWindow, and dropped none that it had accepted.
+//   - The archive deleted no message as damaged.
 //   - Store sync fetched no message that the node had to refuse.
 //
 // At the end every node must be ready. A seed also fails if it has published or compared no messages.

@@ -87,7 +87,7 @@ func TestSeedsCoverAllShapesAndOperations(t *testing.T) {
 // A change to draw gives regularSeeds different plans, which may no longer cover these faults.
 func TestRegularSeedsCoverTheMainFaults(t *testing.T) {
 	seen := countKinds(regularSeeds)
-	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opOverload, opTimeout, opRestart, opComeback, opSilence, opSplitRestart, opBlock, opFailInserts, opPostgres, opRestore, opWipe} {
+	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opOverload, opTimeout, opRestart, opComeback, opSilence, opSplitRestart, opBlock, opFailInserts, opFailReads, opPostgres, opRestore, opWipe} {
 		if seen[string(kind)] == 0 {
 			t.Errorf("seeds %v have no %q: choose others", regularSeeds, kind)
 		}

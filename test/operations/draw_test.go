@@ -35,6 +35,7 @@ func draw(seed uint64) plan {
 	d.drawSchedule()
 	d.drawSlowLinks()
 	d.drawOverload()
+	d.drawFailedReads()
 	return d.plan
 }
 
@@ -101,6 +102,19 @@ func (d *planGenerator) drawOverload() {
 	b := burst{from: pick(d, d.subscribers(topic)), topic: topic, messages: overloadMessages, size: 100}
 	s := step{op: opOverload, node: noNode, during: []burst{b}, probes: d.probes(b.from)}
 	d.steps = slices.Insert(d.steps, d.IntN(len(d.steps)), s)
+}
+
+// drawFailedReads makes the reads of one SQLite archive fail for a while, in half of the plans.
+func (d *planGenerator) drawFailedReads() {
+	if d.oneIn(2) {
+		return
+	}
+	n := d.nodeWhere(func(n int) bool { return !d.nodes[n].postgres })
+	s := step{
+		op: opFailReads, node: n, duration: time.Second + d.faultTime(),
+		during: []burst{d.burstTo(n, d.between(20, 80))}, probes: d.probes(n),
+	}
+	d.steps = slices.Insert(d.steps, d.between(1, len(d.steps)-1), s)
 }
 
 // region returns size connected nodes, grown from the two ends of a random link.

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/msgpath/msgpath/internal/testutil/powerloss"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
 )
@@ -23,6 +24,7 @@ type member struct {
 	options node.Options
 	file    string // path of the SQLite archive; empty with PostgreSQL
 	outage  outage
+	disk    *powerloss.Disk // holds file; nil unless the plan makes this node's reads fail
 	backup  backup
 
 	// Each start replaces these fields.

@@ -57,6 +57,7 @@ const (
 	opBlock           operation = "database outage, calls block"
 	opFail            operation = "database outage, calls fail"
 	opFailInserts     operation = "database outage, only inserts fail"
+	opFailReads       operation = "reads of the disk fail"
 	opPostgres        operation = "database outage, PostgreSQL stops"
 	opBackup          operation = "backup"
 	opRestore         operation = "restore from the backup"
@@ -65,7 +66,7 @@ const (
 
 var operations = []operation{
 	opBurst, opFlood, opOverload, opSettle, opRestart, opComeback, opComebackTimeout, opStall, opSilence, opTimeout,
-	opPartition, opSplitRestart, opBlock, opFail, opFailInserts, opPostgres, opBackup, opRestore, opWipe,
+	opPartition, opSplitRestart, opBlock, opFail, opFailInserts, opFailReads, opPostgres, opBackup, opRestore, opWipe,
 }
 
 // isSimulatedOutage reports whether op needs an unreliableArchive.

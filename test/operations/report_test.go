@@ -20,6 +20,8 @@ const (
 	rowsCompared  = "archived messages compared"
 
 	overloadRefused = "calls refused in overloads"
+	wholeQueries    = "whole queries beside failed reads"
+	failedQueries   = "queries that failed reads ended"
 )
 
 func (t tally) add(other tally) {
@@ -33,7 +35,9 @@ func (t tally) String() string {
 	for _, op := range operations {
 		fmt.Fprintf(&b, "%9d  %s\n", t[string(op)], op)
 	}
-	for _, name := range []string{acknowledged, heldNowhere, gossipChecked, gossipExcused, rowsCompared, overloadRefused} {
+	for _, name := range []string{
+		acknowledged, heldNowhere, gossipChecked, gossipExcused, rowsCompared, overloadRefused, wholeQueries, failedQueries,
+	} {
 		fmt.Fprintf(&b, "%9d  %s\n", t[name], name)
 	}
 	return b.String()

@@ -61,6 +61,8 @@ func (c *cluster) runStep(ctx context.Context, s step) error {
 		return c.comeBack(s)
 	case opBlock, opFail, opFailInserts, opPostgres:
 		return c.loseDatabase(ctx, s)
+	case opFailReads:
+		return c.failReads(ctx, s)
 	case opBackup:
 		return c.whilePublishing(s, func() error { return c.backUp(ctx, c.members[s.node]) })
 	case opRestore, opWipe:
@@ -167,7 +169,7 @@ func (c *cluster) stopAndStart(s step, kept hashes, meanwhile func() error) erro
 	if err != nil {
 		return err
 	}
-	return checkKept(s.node, c.ledger.snapshot(), kept, held)
+	return checkKept(s.node, "started", c.ledger.snapshot(), kept, held)
 }
 
 func (c *cluster) restart(s step) error {
