@@ -94,8 +94,8 @@ func (a corruptArchive) requireHolds(want []archive.Row) {
 	}
 }
 
-// rescueCommands returns the lines of the two code blocks under "A corrupt database".
-func rescueCommands(t *testing.T) (bySync, rebuild []string) {
+// rescueCommands returns the lines of the code blocks under "A corrupt database".
+func rescueCommands(t *testing.T) (rebuild, syncNodes, afterSync []string) {
 	page, err := os.ReadFile("../../docs/node.md")
 	if err != nil {
 		t.Fatal(err)
@@ -103,21 +103,21 @@ func rescueCommands(t *testing.T) (bySync, rebuild []string) {
 	_, text, _ := strings.Cut(string(page), "\n### A corrupt database\n")
 	text, _, _ = strings.Cut(text, "\n### ")
 	blocks := manualBlock.FindAllStringSubmatch(text, -1)
-	if len(blocks) != 2 {
-		t.Fatalf("the section has %d code blocks, want 2", len(blocks))
+	if len(blocks) != 3 {
+		t.Fatalf("the section has %d code blocks, want 3", len(blocks))
 	}
 	lines := func(block []string) []string { return strings.Split(strings.TrimSpace(block[2]), "\n") }
-	return lines(blocks[0]), lines(blocks[1])
+	return lines(blocks[0]), lines(blocks[1]), lines(blocks[2])
 }
 
 func TestVerifyReportsEachCorruptPage(t *testing.T) {
 	t.Parallel()
 	for tree, summary := range map[string]string{
-		"messages":                    "0 of 300 messages are corrupt, and ",
+		"messages":                    " of 300 messages cannot be read, 0 are corrupt, and ",
 		"messages_hash":               "0 of 300 messages are corrupt\n",
 		"messages_by_topics":          "0 of 300 messages are corrupt\n",
-		"sqlite_autoindex_messages_1": "; the later messages were not checked: ",
-		"segments":                    "no message was checked: ", // the archive cannot be opened
+		"sqlite_autoindex_messages_1": "not all messages were checked, only the first ",
+		"segments":                    "not all messages were checked, only the first 0: ", // the archive cannot be opened
 	} {
 		t.Run(tree, func(t *testing.T) {
 			out := newCorruptArchive(t, tree).verify(exitFailed)
@@ -133,7 +133,7 @@ func TestVerifyReportsEachCorruptPage(t *testing.T) {
 // The messages that verify names are exactly those that the manual's steps lose.
 func TestRescueByStoreSync(t *testing.T) {
 	t.Parallel()
-	bySync, rebuild := rescueCommands(t)
+	_, syncNodes, afterSync := rescueCommands(t)
 	a := newCorruptArchive(t, "messages")
 	findings := a.verify(exitFailed)
 	readable := slices.DeleteFunc(slices.Clone(a.rows), func(r archive.Row) bool {
@@ -142,17 +142,20 @@ func TestRescueByStoreSync(t *testing.T) {
 	if lost := len(a.rows) - len(readable); lost == 0 || lost > 30 {
 		t.Fatalf("verify names %d messages, want those of one page:\n%s", lost, findings)
 	}
+	if intact := fmt.Sprintf(" %d are intact", len(readable)); !strings.Contains(findings, intact) {
+		t.Errorf("verify has not printed %q:\n%s", intact, findings)
+	}
 
 	t.Run("two nodes", func(t *testing.T) { // the end of the subtest ends them
 		m := manualReader{T: t, dir: a.dir}
-		m.start(bySync[0])
-		m.start(strings.Replace(bySync[1], "$OLD", "$PEER", 1))
+		m.start(syncNodes[0])
+		m.start(strings.Replace(syncNodes[1], "$OLD", "$PEER", 1))
 		p2ptest.Poll(t, "the readable messages", func() bool {
 			f, err := node.VerifyArchive(t.Context(), "sqlite:"+filepath.Join(a.dir, "rescued.db"), nil)
 			return err == nil && f.Messages == int64(len(readable))
 		})
 	})
-	a.check(a.shell(rebuild[len(rebuild)-1]))
+	a.check(a.shell(afterSync...))
 	a.requireHolds(readable)
 }
 
@@ -163,7 +166,7 @@ func TestRescueByRebuilding(t *testing.T) {
 	} else if err != nil {
 		t.Skipf("THE REBUILDING OF AN ARCHIVE IS NOT CHECKED: %v", err)
 	}
-	_, rebuild := rescueCommands(t)
+	rebuild, _, _ := rescueCommands(t)
 	for _, index := range []string{"sqlite_autoindex_messages_1", "messages_hash", "messages_by_topics"} {
 		t.Run(index, func(t *testing.T) {
 			a := newCorruptArchive(t, index)
@@ -173,7 +176,7 @@ func TestRescueByRebuilding(t *testing.T) {
 	}
 	t.Run("a copy that is not whole", func(t *testing.T) {
 		a := newCorruptArchive(t, "messages")
-		if err := a.shell(rebuild...); err == nil || !strings.Contains(err.Error(), "restore") {
+		if err := a.shell(rebuild...); err == nil || !strings.Contains(err.Error(), "not an archive") {
 			t.Errorf("got %v, want restore to refuse the copy", err)
 		}
 		a.verify(exitFailed)

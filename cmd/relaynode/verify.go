@@ -13,7 +13,7 @@ import (
 const (
 	messageRemedy  = "A node with --sync replaces a corrupt message with a peer's copy when it is read."
 	databaseRemedy = `The node may fail queries and stop storing messages. A failing disk looks the same, so check it first.
-For SQLite, stop the node, rescue the readable messages or take a backup, and run relaynode restore.
+For SQLite, stop the node, and run relaynode restore on a rescued copy or on an earlier backup.
 For PostgreSQL, use REINDEX or pg_restore. The steps are under "A corrupt database" in docs/node.md.`
 )
 
@@ -30,7 +30,11 @@ func verify(ctx context.Context, name string, stdout, stderr io.Writer) (code in
 	}
 	printKeys(stdout, "corrupt message", f.Damaged)
 	printKeys(stdout, "unreadable message", f.Unreadable)
-	fmt.Fprintln(stdout, summarize(f, err))
+	if err == nil {
+		fmt.Fprintln(stdout, summarize(f))
+	} else {
+		fmt.Fprintf(stdout, "not all messages were checked, only the first %d: %v\n", f.Messages, err)
+	}
 	if len(f.Damaged) > 0 {
 		fmt.Fprintln(stdout, messageRemedy)
 	}
@@ -49,17 +53,12 @@ func printKeys(w io.Writer, label string, keys []message.Key) {
 	}
 }
 
-// summarize says how many messages were examined, and with what result. err, unless nil, has ended the examination.
-func summarize(f node.Findings, err error) string {
-	if err != nil && f.Messages == 0 {
-		return fmt.Sprintf("no message was checked: %v", err)
+// summarize says how many messages were examined, and with what result.
+func summarize(f node.Findings) string {
+	corrupt, unreadable := int64(len(f.Damaged)), int64(len(f.Unreadable))
+	if unreadable == 0 {
+		return fmt.Sprintf("%d of %d messages are corrupt", corrupt, f.Messages)
 	}
-	summary := fmt.Sprintf("%d of %d messages are corrupt", len(f.Damaged), f.Messages)
-	if len(f.Unreadable) > 0 {
-		summary += fmt.Sprintf(", and %d cannot be read", len(f.Unreadable))
-	}
-	if err != nil {
-		summary += fmt.Sprintf("; the later messages were not checked: %v", err)
-	}
-	return summary
+	return fmt.Sprintf("%d of %d messages cannot be read, %d are corrupt, and %d are intact",
+		unreadable, f.Messages, corrupt, f.Messages-unreadable-corrupt)
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// The errors of a node without peers whose archive does not store. Both invite a retry.
+// The errors of a node without peers whose archive does not store. The client should retry after each.
 var (
-	errArchiveStalled = fmt.Errorf("%w: no peer is subscribed, and the archive is stalled: see /readyz", relay.ErrBusy)
-	errNotCommitted   = fmt.Errorf("%w: no peer is subscribed, and the archive has not stored it so far: "+
-		"try again with the same timestamp", relay.ErrBusy)
+	errNeedsArchive   = errors.New("no peer is subscribed, so the message needs this node's archive")
+	errArchiveStalled = fmt.Errorf("%w, and the archive is stalled: see /readyz", errNeedsArchive)
+	errNotCommitted   = fmt.Errorf("%w, which has not stored it so far: try again with the same timestamp", errNeedsArchive)
 )
 
 // submit hands env, which encodes m, to the relay.
