@@ -50,19 +50,28 @@ func (s *Server) submit(ctx context.Context, env *message.Envelope, m *pb.WakuMe
 	return err
 }
 
-// awaitCommit waits until the archive is done with the messages that it has accepted, and returns nil if it has env.
-// Only a read can tell: the relay does not give the archive a retry, and a Waku node may have bypassed it.
+// awaitCommit waits until the archive is done with the messages that it has accepted, and returns nil if it has env or
+// its retention no longer keeps env. Only a read can tell: the relay does not give the archive a retry, and a Waku node
+// may have bypassed it.
 func (s *Server) awaitCommit(ctx context.Context, env *message.Envelope, m *pb.WakuMessage) error {
 	a := s.node.Archive()
 	if a.Flush(ctx) != nil {
 		return errNotCommitted
 	}
 	hash, _ := env.Hash(siteAnswer) // hashing a sealed message cannot fail
-	switch has, err := a.Has(ctx, hash); {
-	case err != nil:
+	has, err := a.Has(ctx, hash)
+	if err != nil {
 		return fmt.Errorf("%w: %v", errNotCommitted, err)
-	case !has:
-		return cmp.Or(s.checkTimestamp(m), errNotCommitted)
 	}
-	return nil
+	if has {
+		return nil
+	}
+	if err := s.checkTimestamp(m); err != nil {
+		return err
+	}
+	// A small retention can delete the message between its commit and the read, and no retry would bring it back.
+	if key := (message.Key{Timestamp: m.GetTimestamp(), Hash: hash}); key.Compare(a.Oldest()) < 0 {
+		return nil
+	}
+	return errNotCommitted
 }
