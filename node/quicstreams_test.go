@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
@@ -137,4 +140,24 @@ func TestQUICLinkWithoutFreeStreamsIsReplaced(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A peer refuses a third ping stream and warns of it, so probes must not pile up while it is slow to answer.
+func TestQUICProbesDoNotPileUp(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		l := newLeakyLink(t)
+		var probes atomic.Int64
+		thawed := make(chan struct{})
+		l.service.host.Mux().AddHandlerWithFunc("", func(protocol.ID) bool { // holds up the answer to each new stream
+			probes.Add(1)
+			<-thawed
+			return false
+		}, nil)
+		l.service.host.RemoveStreamHandler(ping.ID)
+		time.Sleep(silenceTimeout - time.Second)
+		if n := probes.Load(); n != 1 {
+			t.Errorf("%d probes are waiting, want 1", n)
+		}
+		close(thawed)
+	})
 }
