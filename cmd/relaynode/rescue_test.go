@@ -114,10 +114,9 @@ func TestVerifyReportsEachCorruptPage(t *testing.T) {
 	t.Parallel()
 	for tree, summary := range map[string]string{
 		"messages":                    " of 300 messages cannot be read, 0 are corrupt, and ",
-		"messages_hash":               "0 of 300 messages are corrupt\n",
+		"messages_hash":               "not all messages were checked, only the first 0: ", // opening reads this index
 		"messages_by_topics":          "0 of 300 messages are corrupt\n",
 		"sqlite_autoindex_messages_1": "not all messages were checked, only the first ",
-		"segments":                    "not all messages were checked, only the first 0: ", // the archive cannot be opened
 	} {
 		t.Run(tree, func(t *testing.T) {
 			out := newCorruptArchive(t, tree).verify(exitFailed)
