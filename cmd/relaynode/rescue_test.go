@@ -129,7 +129,7 @@ func TestVerifyReportsEachCorruptPage(t *testing.T) {
 	}
 }
 
-// The messages that verify names are exactly those that the manual's steps lose.
+// The messages that verify lists are exactly those that the manual's steps lose.
 func TestRescueByStoreSync(t *testing.T) {
 	t.Parallel()
 	_, syncNodes, afterSync := rescueCommands(t)
@@ -139,7 +139,7 @@ func TestRescueByStoreSync(t *testing.T) {
 		return strings.Contains(findings, "unreadable message: "+r.Key.Hash.String())
 	})
 	if lost := len(a.rows) - len(readable); lost == 0 || lost > 30 {
-		t.Fatalf("verify names %d messages, want those of one page:\n%s", lost, findings)
+		t.Fatalf("verify lists %d messages, want those of one page:\n%s", lost, findings)
 	}
 	if intact := fmt.Sprintf(" %d are intact", len(readable)); !strings.Contains(findings, intact) {
 		t.Errorf("verify has not printed %q:\n%s", intact, findings)
